@@ -13,6 +13,9 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import javax.security.sasl.SaslException;
+import org.apache.zookeeper.common.X509Exception;
+import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
+import org.apache.zookeeper.server.quorum.Leader;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager.Message;
 import org.apache.zookeeper.server.quorum.QuorumPeer;
@@ -48,19 +51,24 @@ final class CautiousPeer extends QuorumPeer {
      *
      * @param withData servers that have data, whether they still run or not
      * @param silent servers that do not answer
-     * @param mostAreEmpty whether a majority of the servers answers and is empty
      */
-    record Doubt(Set<Long> withData, Set<Long> silent, boolean mostAreEmpty) {}
+    record Doubt(Set<Long> withData, Set<Long> silent) {}
 
     private final EmbeddedSettings settings;
+    private final boolean mayFound;
 
     /** The last one of each server, this one's among them. Also the lock for what follows. */
     private final Map<Long, Message> withheld = new TreeMap<>();
 
     private boolean allowed;
 
-    CautiousPeer(EmbeddedSettings settings) throws SaslException {
+    /**
+     * @param mayFound nothing tells of a quorum yet. A server that reconnects repeats the last vote that it sent, and that may be from the
+     *     first start: it must not make an empty server believe that all others are empty, too.
+     */
+    CautiousPeer(EmbeddedSettings settings, boolean mayFound) throws SaslException {
         this.settings = settings;
+        this.mayFound = mayFound;
     }
 
     /** ZooKeeper's own would be the same, but for the votes that are withheld. */
@@ -103,8 +111,12 @@ final class CautiousPeer extends QuorumPeer {
                 return false;
             }
             withheld.put((long) SENDER.get(message), message);
-            doubt().filter(doubt -> doubt.withData().isEmpty() && doubt.silent().isEmpty())
-                    .ifPresent(allAreEmpty -> vote());
+            if (mayFound
+                    && doubt().filter(doubt ->
+                                    doubt.withData().isEmpty() && doubt.silent().isEmpty())
+                            .isPresent()) {
+                vote();
+            }
             return true;
         }
     }
@@ -132,36 +144,54 @@ final class CautiousPeer extends QuorumPeer {
             });
             Set<Long> silent = new TreeSet<>();
             Set<Long> full = new TreeSet<>();
-            Set<Long> empty = new TreeSet<>();
             for (long server : voters.getVotingMembers().keySet()) {
                 boolean answers = withheld.containsKey(server)
                         && (server == getMyId() || getQuorumCnxManager().connectedToPeer(server));
-                (!answers ? silent : withData.contains(server) ? full : empty).add(server);
+                if (!answers) {
+                    silent.add(server);
+                } else if (withData.contains(server)) {
+                    full.add(server);
+                }
             }
-            return voters.containsQuorum(full)
-                    ? Optional.empty()
-                    : Optional.of(new Doubt(withData, silent, voters.containsQuorum(empty)));
+            return voters.containsQuorum(full) ? Optional.empty() : Optional.of(new Doubt(withData, silent));
         }
     }
 
-    /**
-     * From now on it votes, beginning with what it was told so far. The next epoch will be higher than any before, whatever servers with
-     * lost or old data had agreed on. Example: servers 1 and 2 lost their disks and found a new quorum, and server 3 returns with the
-     * former data. If it had the higher epoch, it would lead, and all that was written since would be forgotten.
-     */
-    void vote() {
+    /** From now on it votes, beginning with what it was told so far. */
+    private void vote() {
         synchronized (withheld) {
-            try {
-                setAcceptedEpoch(Math.max(
-                        getAcceptedEpoch(),
-                        Duration.between(EPOCH_0, Instant.now()).toSeconds()));
-            } catch (IOException e) {
-                throw new UncheckedIOException(e);
-            }
             allowed = true;
             withheld.values().forEach(getQuorumCnxManager()::addToRecvQueue);
             withheld.clear();
         }
+    }
+
+    /** Votes although others may have data. */
+    void voteWithoutData() {
+        try {
+            raiseEpoch();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        vote();
+    }
+
+    @Override
+    protected Leader makeLeader(FileTxnSnapLog data) throws IOException, X509Exception {
+        if (getCurrentEpoch() == 0) {
+            raiseEpoch();
+        }
+        return super.makeLeader(data);
+    }
+
+    /**
+     * The next epoch will be higher than any before, whatever servers with lost or old data had agreed on. Example: servers 1 and 2 lost
+     * their disks and found a new quorum, and server 3 returns with the former data. If it had the higher epoch, it would lead, and all that was
+     * written since would be forgotten.
+     */
+    private void raiseEpoch() throws IOException {
+        setAcceptedEpoch(Math.max(
+                getAcceptedEpoch(), Duration.between(EPOCH_0, Instant.now()).toSeconds()));
     }
 
     private static ByteBuffer content(Message message) {

@@ -40,15 +40,17 @@ final class EmbeddedPeer {
     /** Keeps the peer that ZooKeeper makes, so that it can be ended whatever state its start has come to. */
     private static final class Main extends QuorumPeerMain {
         private final EmbeddedSettings settings;
+        private final boolean mayFound;
         private volatile CautiousPeer peer;
 
-        private Main(EmbeddedSettings settings) {
+        private Main(EmbeddedSettings settings, boolean mayFound) {
             this.settings = settings;
+            this.mayFound = mayFound;
         }
 
         @Override
         protected QuorumPeer getQuorumPeer() throws SaslException {
-            peer = new CautiousPeer(settings);
+            peer = new CautiousPeer(settings, mayFound);
             return peer;
         }
     }
@@ -59,8 +61,8 @@ final class EmbeddedPeer {
     private final AtomicReference<String> death = new AtomicReference<>();
     private volatile boolean closing;
 
-    private EmbeddedPeer(EmbeddedSettings settings, QuorumPeerConfig config) {
-        this.main = new Main(settings);
+    private EmbeddedPeer(EmbeddedSettings settings, QuorumPeerConfig config, boolean mayFound) {
+        this.main = new Main(settings, mayFound);
         this.cleanup = new DatadirCleanupManager(
                 config.getDataDir(), config.getDataLogDir(), config.getSnapRetainCount(), config.getPurgeInterval());
         this.thread = new Thread(() -> run(config), "zookeeper-peer");
@@ -92,9 +94,11 @@ final class EmbeddedPeer {
     /**
      * Starts one, without waiting for it to find the others. Throws if it can be seen at once that it would not run.
      *
-     * @param view whom it believes to be in the quorum, until it hears better
+     * @param view the servers that it takes for the quorum until it hears better
+     * @param mayFound whether it may found a quorum with them if all of them are empty
      */
-    static EmbeddedPeer start(EmbeddedSettings settings, QuorumView view, Optional<StoreTls> tls) throws IOException {
+    static EmbeddedPeer start(EmbeddedSettings settings, QuorumView view, boolean mayFound, Optional<StoreTls> tls)
+            throws IOException {
         fenceProcess(settings);
         if (tls.isPresent()) {
             tls.get().refresh();
@@ -109,7 +113,7 @@ final class EmbeddedPeer {
         }
         // ZooKeeper opens these after it has bound its port, and does not let the port go if that fails.
         new FileTxnSnapLog(config.getDataLogDir(), config.getDataDir()).close();
-        EmbeddedPeer peer = new EmbeddedPeer(settings, config);
+        EmbeddedPeer peer = new EmbeddedPeer(settings, config, mayFound);
         if (!RUNNING.compareAndSet(null, peer)) {
             throw new IllegalStateException("another ZooKeeper server runs in this process");
         }
@@ -174,8 +178,8 @@ final class EmbeddedPeer {
     }
 
     /** Lets it vote without data. */
-    void vote() {
-        main.peer.vote();
+    void voteWithoutData() {
+        main.peer.voteWithoutData();
     }
 
     /** Why it will never serve again, as far as it knows itself. */

@@ -113,12 +113,15 @@ final class PeerWatch {
     private void begin() throws InterruptedException {
         try {
             EmbeddedPeer.prepareFolders(settings);
+            if (doubtful) {
+                files.forgetVainAttempts();
+            }
             QuorumMembership.Start start = membership.start(doubtful);
             if (start.view().isEmpty()) {
                 stayOut(start.reason());
                 return;
             }
-            peer = EmbeddedPeer.start(settings, start.view().get(), tls);
+            peer = EmbeddedPeer.start(settings, start.view().get(), start.mayFound(), tls);
             place = QuorumMembership.Place.PENDING;
             answered = false;
             servedNanos = System.nanoTime();
@@ -157,7 +160,7 @@ final class PeerWatch {
         }
     }
 
-    /** Lets an empty server vote if that can lose nothing, or if a person wants it; until then it is said what is missing. */
+    /** Lets an empty server vote if a person wants it; until then it is said what is missing. */
     private void considerVote() {
         Optional<CautiousPeer.Doubt> now = peer.doubt();
         boolean sameAsBefore = now.equals(doubt);
@@ -166,17 +169,12 @@ final class PeerWatch {
         if ((serving || now.isPresent()) && takePermission()) {
             now.ifPresent(given -> {
                 LOG.warn("embedded ZooKeeper server {} votes without data, as a person allowed it", settings.id());
-                peer.vote();
+                peer.voteWithoutData();
             });
         } else if (now.isEmpty()) {
             complaint = now;
         } else if (!sameAsBefore) {
             LOG.debug("others may still be about to answer: {}", now);
-        } else if (now.get().withData().isEmpty() && now.get().mostAreEmpty()) {
-            LOG.info(
-                    "embedded ZooKeeper server {} founds a quorum: most servers are up, and none has data",
-                    settings.id());
-            peer.vote();
         } else if (!now.equals(complaint)) {
             complaint = now;
             complain(now.get());
@@ -186,9 +184,10 @@ final class PeerWatch {
     private void complain(CautiousPeer.Doubt given) {
         if (given.withData().isEmpty()) {
             LOG.info(
-                    "embedded ZooKeeper server {} has no data and waits for others: start servers {}",
+                    "embedded ZooKeeper server {} has no data and waits for others: start servers {}; only if they are lost for good, run: touch {}",
                     settings.id(),
-                    given.silent());
+                    given.silent(),
+                    files.permission());
             return;
         }
         LOG.warn(

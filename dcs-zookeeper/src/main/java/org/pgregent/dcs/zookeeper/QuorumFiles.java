@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.stream.Stream;
+import org.apache.zookeeper.server.persistence.Util;
 import org.apache.zookeeper.server.quorum.QuorumPeer;
 
 /**
@@ -50,6 +51,25 @@ final class QuorumFiles {
     boolean hasData() throws IOException {
         Path epoch = data.resolve("version-2").resolve(QuorumPeer.CURRENT_EPOCH_FILENAME);
         return Files.exists(epoch) && Long.parseLong(Files.readString(epoch).trim()) > 0;
+    }
+
+    /**
+     * Deletes what can keep an empty server out for ever: an epoch higher than the leader's, or a copy of the leader's data that was not
+     * finished. The server has acknowledged nothing of that.
+     */
+    void forgetVainAttempts() throws IOException {
+        Path versions = data.resolve("version-2");
+        if (hasData() || !Files.exists(versions.resolve(QuorumPeer.CURRENT_EPOCH_FILENAME))) {
+            return;
+        }
+        Files.deleteIfExists(versions.resolve(QuorumPeer.ACCEPTED_EPOCH_FILENAME));
+        try (Stream<Path> all = Files.list(versions)) {
+            for (Path copy : all.filter(
+                            file -> Util.getZxidFromName(file.getFileName().toString(), "snapshot") >>> 32 > 0)
+                    .toList()) {
+                Files.delete(copy);
+            }
+        }
     }
 
     /** By this file a person lets a server vote that has no data. */

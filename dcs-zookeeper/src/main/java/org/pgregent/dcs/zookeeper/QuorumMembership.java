@@ -25,17 +25,18 @@ final class QuorumMembership {
     /**
      * What a server is to do.
      *
-     * @param view whom it shall believe to be in the quorum when it starts; empty if it must not start
-     * @param reason why not; empty if it may
+     * @param view the servers that it takes for the quorum when it starts; empty if it must not start
+     * @param mayFound whether it may found a quorum with them
+     * @param reason why it must not start; empty if it may
      */
-    record Start(Optional<QuorumView> view, String reason) {
+    record Start(Optional<QuorumView> view, boolean mayFound, String reason) {
 
         private static Start with(QuorumView view) {
-            return new Start(Optional.of(view), "");
+            return new Start(Optional.of(view), false, "");
         }
 
         private static Start not(String reason) {
-            return new Start(Optional.empty(), reason);
+            return new Start(Optional.empty(), false, reason);
         }
     }
 
@@ -108,7 +109,7 @@ final class QuorumMembership {
                     + " there is a quorum already, and it waits for it (for a new quorum, write 1; if too many of the others are"
                     + " lost for good, run: touch " + files.permission() + ")");
         }
-        return Start.with(QuorumView.configured(settings));
+        return new Start(Optional.of(QuorumView.configured(settings)), true, "");
     }
 
     private Start asked(List<HostPort> serving, Optional<QuorumView> stored) throws InterruptedException {
@@ -120,12 +121,13 @@ final class QuorumMembership {
                 return Start.with(older ? stored.get() : unagreed(running));
             }
             Optional<WantedServers> wanted = client.wanted();
-            if (!mayJoin(wanted.orElse(founders(running)))) {
-                return Start.not("the quorum is "
+            if (!wanted.map(this::mayJoin).orElse(false)) {
+                return Start.not("the quorum wants "
                         + wanted.map(WantedServers::toString)
                                 .orElse(running.voters().toString())
                         + ", the configuration says " + mine
-                        + ": to add this server, add it alone, with a servers_version one higher than that");
+                        + ": to add this server, first write a list with it alone added and the next servers_version on a node that"
+                        + " is in the quorum, restart the agent there, and write the same list here");
             }
             LOG.info("embedded ZooKeeper server {} joins the quorum {}", settings.id(), running.voters());
             return Start.with(unagreed(running.with(settings.id(), settings.line(settings.id(), "observer"))));
@@ -139,9 +141,13 @@ final class QuorumMembership {
         return new QuorumView(0, view.servers());
     }
 
+    /**
+     * Only a server that the quorum wants already. So one of the former servers has the longer list in its configuration, and its version
+     * is above 1. Example: server 1 is alone, and servers 2 and 3 join. If the configuration of server 1 still listed only itself, and it
+     * lost its disk, it would found a quorum of its own, and there could be two primaries.
+     */
     private boolean mayJoin(WantedServers wanted) {
-        return mine.ids().contains(settings.id())
-                && (mine.isSameAs(wanted) || mine.version() > wanted.version() && mine.differenceTo(wanted) == 1);
+        return mine.ids().contains(settings.id()) && mine.isSameAs(wanted);
     }
 
     /** What the operator must have wanted at first. */
@@ -194,7 +200,7 @@ final class QuorumMembership {
         WantedServers wanted = known.orElse(founders(running));
         if (mine.version() < wanted.version()) {
             LOG.warn(
-                    "the list of servers in the configuration, {}, is older than the quorum's, {}: update it on this node",
+                    "the list of servers in the configuration, {}, is older than the quorum's, {}: update it on this node, or it may found a quorum of its own if its disk is lost",
                     mine,
                     wanted);
         } else if (mine.version() == wanted.version() && !mine.isSameAs(wanted)) {

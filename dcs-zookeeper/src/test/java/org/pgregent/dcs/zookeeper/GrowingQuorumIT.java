@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -40,6 +41,18 @@ class GrowingQuorumIT {
         ensemble.awaitServing(id);
     }
 
+    /** Adds the last of these servers as {@code docs/quorum.md} says: first the list on a present server, then the new server. */
+    private static void add(Ensemble ensemble, long version, Integer... ids) throws Exception {
+        int added = ensemble.another();
+        assertThat(added).isEqualTo(ids[ids.length - 1]);
+        int[] list = Arrays.stream(ids).mapToInt(Integer::intValue).toArray();
+        ensemble.configure(1, version, list);
+        restart(ensemble, 1);
+        ensemble.configure(added, version, list);
+        ensemble.start(added);
+        ensemble.awaitQuorum(ids);
+    }
+
     @Test
     void growsToFiveAndShrinksToThreeAndKeepsItsDataAndItsList() throws Exception {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET))) {
@@ -48,19 +61,11 @@ class GrowingQuorumIT {
             try (Dcs dcs = ensemble.connect("n1", TTL, 1, 2)) {
                 awaitWritten(dcs, "/it/of-three", "3");
 
-                ensemble.another();
-                ensemble.configure(4, 2, 1, 2, 3, 4);
-                ensemble.start(4);
-                ensemble.awaitQuorum(1, 2, 3, 4);
+                add(ensemble, 2, 1, 2, 3, 4);
                 awaitWritten(dcs, "/it/of-four", "4");
-
-                ensemble.another();
-                for (int id = 1; id <= 5; id++) {
+                add(ensemble, 3, 1, 2, 3, 4, 5);
+                for (int id = 2; id <= 4; id++) {
                     ensemble.configure(id, 3, 1, 2, 3, 4, 5);
-                }
-                ensemble.start(5);
-                ensemble.awaitQuorum(1, 2, 3, 4, 5);
-                for (int id = 1; id <= 4; id++) {
                     restart(ensemble, id);
                 }
                 ensemble.awaitQuorum(1, 2, 3, 4, 5);
@@ -139,22 +144,37 @@ class GrowingQuorumIT {
                 TimeUnit.SECONDS.sleep(2);
                 assertThat(ensemble.status(2)).isNotEqualTo(ServerStatus.SERVING);
                 assertThat(ensemble.status(3)).isNotEqualTo(ServerStatus.SERVING);
-                // The old server is up again. It refuses them, because adding two servers at once is not allowed.
+                // The old server is up again. Its own configuration has to want them first.
                 ensemble.start(1);
                 ensemble.awaitQuorum(1);
                 for (int id = 2; id <= 3; id++) {
                     int waiting = id;
                     Ensemble.await("server " + id + " is told why", () -> ensemble.log(waiting)
-                            .contains("add it alone"));
+                            .contains("on a node that is in the quorum"));
                 }
                 ensemble.awaitQuorum(1);
-                // One server at a time works.
                 ensemble.kill(2);
+                ensemble.kill(3);
+                ensemble.configure(1, 2, 1, 2);
+                restart(ensemble, 1);
                 ensemble.configure(2, 2, 1, 2);
                 ensemble.start(2);
                 ensemble.awaitQuorum(1, 2);
-                ensemble.kill(3);
+                ensemble.configure(2, 3, 1, 2, 3);
+                restart(ensemble, 2);
                 ensemble.configure(3, 3, 1, 2, 3);
+                ensemble.start(3);
+                ensemble.awaitQuorum(1, 2, 3);
+                assertThat(keys(dcs)).contains("/it/a");
+
+                // Server 1 was the first and alone. It loses its disk, has an old list, and does not reach the others.
+                ensemble.killAll();
+                ensemble.loseDisk(1);
+                ensemble.start(1);
+                Ensemble.await("server 1 waits", () -> ensemble.log(1).contains("there is a quorum already"));
+                TimeUnit.SECONDS.sleep(2);
+                assertThat(ensemble.status(1)).isNotEqualTo(ServerStatus.SERVING);
+                ensemble.start(2);
                 ensemble.start(3);
                 ensemble.awaitQuorum(1, 2, 3);
                 assertThat(keys(dcs)).contains("/it/a");
@@ -171,10 +191,8 @@ class GrowingQuorumIT {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET))) {
             ensemble.startAll();
             ensemble.awaitQuorum(1, 2, 3);
-            ensemble.another();
-            ensemble.configure(4, 2, 1, 2, 3, 4);
-            ensemble.start(4);
-            ensemble.awaitQuorum(1, 2, 3, 4);
+            add(ensemble, 2, 1, 2, 3, 4);
+            ensemble.configure(1, 1, 1, 2, 3);
             restart(ensemble, 1);
             Ensemble.await("the old list is noticed", () -> ensemble.log(1).contains("is older than the quorum's"));
             ensemble.configure(2, 2, 1, 2, 3);
@@ -194,10 +212,15 @@ class GrowingQuorumIT {
             ensemble.awaitQuorum(1, 2, 3);
             try (Dcs dcs = ensemble.connect("n1", TTL, 1, 2)) {
                 awaitWritten(dcs, "/it/a", "1");
-                ensemble.kill(3);
-                ensemble.loseDisk(3);
-                ensemble.start(3);
-                ensemble.awaitQuorum(1, 2, 3);
+                // Server 1 first: it usually follows, so the others go on without an election, and the votes of the
+                // first start are the
+                // last that they sent.
+                for (int lost : new int[] {1, 3}) {
+                    ensemble.kill(lost);
+                    ensemble.loseDisk(lost);
+                    ensemble.start(lost);
+                    ensemble.awaitQuorum(1, 2, 3);
+                }
                 ensemble.kill(2);
                 try (Dcs last = ensemble.connect("n2", TTL, 3)) {
                     Ensemble.await("the data is there again", () -> keys(last).contains("/it/a"));

@@ -2,11 +2,15 @@ package org.pgregent.dcs.zookeeper;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -63,6 +67,15 @@ class LostDiskIT {
                 () -> ensemble.log(server).split(Pattern.quote(text), -1).length > times);
     }
 
+    /** Runs the command that the log of an empty server names. */
+    private static void letVote(Ensemble ensemble, int server) throws Exception {
+        awaitLog(ensemble, server, "run: touch ", 1);
+        Matcher command = Pattern.compile("run: (touch \\S+)").matcher(ensemble.log(server));
+        assertThat(command.find()).isTrue();
+        assertThat(new ProcessBuilder(command.group(1).split(" ")).start().waitFor())
+                .isZero();
+    }
+
     private static void nothingIsServed(Ensemble ensemble) throws InterruptedException {
         for (int i = 0; i < 6; i++) {
             assertThat(ensemble.status(2)).isNotEqualTo(ServerStatus.SERVING);
@@ -97,10 +110,7 @@ class LostDiskIT {
     void ifServer1IsLostForGoodTheCommandInTheLogLetsTheEmptyOneVote() throws Exception {
         try (Ensemble ensemble = ensemble(true)) {
             loseTheLastWriteButOnServer1(ensemble);
-            Matcher command = Pattern.compile("run: (touch \\S+)").matcher(ensemble.log(3));
-            assertThat(command.find()).isTrue();
-            assertThat(new ProcessBuilder(command.group(1).split(" ")).start().waitFor())
-                    .isZero();
+            letVote(ensemble, 3);
             ensemble.awaitServing(2, 3);
             assertThat(has(ensemble, "/it/of-all", 3)).isTrue();
             assertThat(has(ensemble, "/it/of-1-and-3", 3)).isFalse();
@@ -109,16 +119,15 @@ class LostDiskIT {
     }
 
     @Test
-    void twoOfThreeFoundTheQuorumAndAWipeOfAllFoundsItAnew() throws Exception {
+    void allServersFoundTheQuorumAndAWipeOfAllFoundsItAnew() throws Exception {
         try (Ensemble ensemble = ensemble(false)) {
-            ensemble.start(1);
-            awaitLog(ensemble, 1, "has no data and waits for others: start servers [2, 3]", 1);
             ensemble.start(2);
-            ensemble.awaitServing(1, 2);
-            write(ensemble, "/it/a", 1, 2);
             ensemble.start(3);
+            awaitLog(ensemble, 2, "has no data and waits for others: start servers [1]", 1);
+            nothingIsServed(ensemble);
+            ensemble.start(1);
             ensemble.awaitQuorum(1, 2, 3);
-            assertThat(has(ensemble, "/it/a", 3)).isTrue();
+            write(ensemble, "/it/a", 1, 2);
 
             ensemble.killAll();
             for (int server = 1; server <= 3; server++) {
@@ -141,6 +150,8 @@ class LostDiskIT {
             ensemble.loseDisk(2);
             ensemble.start(1);
             ensemble.start(2);
+            letVote(ensemble, 1);
+            letVote(ensemble, 2);
             ensemble.awaitServing(1, 2);
             write(ensemble, "/it/new", 1, 2);
 
@@ -154,6 +165,31 @@ class LostDiskIT {
                 assertThat(has(ensemble, "/it/new", server)).isTrue();
                 assertThat(has(ensemble, "/it/old", server)).isFalse();
             }
+        }
+    }
+
+    /** Killed after it has written the first snapshot, and before it has noted the epoch; and with an epoch higher than the leader's. */
+    @Test
+    void anEmptyServerBeginsAnewIfItsCopyWasNotFinished() throws Exception {
+        try (Ensemble ensemble = ensemble(false)) {
+            ensemble.startAll();
+            ensemble.awaitQuorum(1, 2, 3);
+            write(ensemble, "/it/a", 1, 2);
+            ensemble.kill(1);
+            Path data = ensemble.folder().resolve("peer1/version-2");
+            List<Path> logs;
+            try (Stream<Path> files = Files.list(data)) {
+                logs = files.filter(file -> file.getFileName().toString().startsWith("log."))
+                        .toList();
+            }
+            for (Path log : logs) {
+                Files.delete(log);
+            }
+            Files.writeString(data.resolve("currentEpoch"), "0");
+            Files.writeString(data.resolve("acceptedEpoch"), Integer.toString(Integer.MAX_VALUE - 1));
+            ensemble.start(1);
+            ensemble.awaitQuorum(1, 2, 3);
+            assertThat(has(ensemble, "/it/a", 1)).isTrue();
         }
     }
 }
