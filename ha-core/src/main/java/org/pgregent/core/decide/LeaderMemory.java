@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PostgresView.Control;
 
 /**
  * What this node remembers as leader.
@@ -52,7 +53,11 @@ public record LeaderMemory(
 
     private boolean ledBeforeTheMode(Situation s) {
         boolean anotherLeads = s.cluster().reachable() && !s.iLead() && !s.nobodyLeads();
-        boolean leads = s.postgres().isPrimary() && (s.iLead() || !s.cluster().reachable());
+        // It may have crashed, and be about to start again.
+        boolean primary = s.postgres().isPrimary()
+                || s.postgres().isStopped()
+                        && s.postgres().control().map(Control::wasPrimary).orElse(false);
+        boolean leads = primary && (s.iLead() || !s.cluster().reachable());
         // Example: the primary of a Patroni cluster that moves to this program. It goes on, or the cluster would have
         // no primary.
         boolean takenUp = s.postgres().isPrimary() && !everLed;

@@ -239,6 +239,7 @@ final class Orders {
             PgServer pg = other.postgres();
             boolean there = other.name().equals(candidate.get())
                     && !other.isForbidden()
+                    && !pg.isUnreadable()
                     && other.upNanos() > SETTLED
                     && pg.isReplica()
                     && cluster.scheduler().now() - pg.startedAt > SETTLED

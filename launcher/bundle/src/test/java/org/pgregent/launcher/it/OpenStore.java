@@ -41,7 +41,7 @@ final class OpenStore {
      * Repeats calls that get no answer, because a test may kill the server that this client uses. All calls of these tests may
      * take effect twice.
      */
-    private static Dcs patient(Dcs store) {
+    static Dcs patient(Dcs store) {
         return (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     long began = System.nanoTime();

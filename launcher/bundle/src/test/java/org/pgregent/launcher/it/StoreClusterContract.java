@@ -114,7 +114,7 @@ abstract class StoreClusterContract {
         List<String> others =
                 harness.nodesBut(leader).stream().map(DemoNode::name).toList();
         Map<String, String> last = new LinkedHashMap<>();
-        try (Dcs dcs = connect(store)) {
+        try (Dcs dcs = connect(store, folder.resolve("onlooker"))) {
             settle(harness, "the keys and values that Patroni would have written", () -> {
                 try {
                     DcsSnapshot all = dcs.readAll("/service/demo", Duration.ofSeconds(20));
@@ -157,7 +157,7 @@ abstract class StoreClusterContract {
         }
     }
 
-    private Dcs connect(ExternalStore store) throws Exception {
+    static Dcs connect(ExternalStore store, Path stateDir) throws Exception {
         DcsProvider provider = ServiceLoader.load(DcsProvider.class).stream()
                 .map(ServiceLoader.Provider::get)
                 .filter(p -> p.name().equals(store.provider()))
@@ -167,7 +167,7 @@ abstract class StoreClusterContract {
                 store.section(),
                 store.settings(),
                 "onlooker",
-                Files.createDirectories(folder.resolve("onlooker")),
+                Files.createDirectories(stateDir),
                 Duration.ofSeconds(20)));
     }
 
