@@ -60,6 +60,11 @@ public final class MemoryStore {
         return slack;
     }
 
+    public synchronized Optional<DcsSnapshot.Entry> get(String key) {
+        expire();
+        return Optional.ofNullable(keys.get(key)).map(k -> new DcsSnapshot.Entry(k.value, k.version, k.leaseId));
+    }
+
     public synchronized DcsSnapshot readAll(String prefix) {
         expire();
         String below = prefix + "/";

@@ -65,7 +65,7 @@ final class Liveness {
         if (cluster.primary().isPresent()) {
             primaryAt = now;
         }
-        if (now - disturbedAt <= allowed() || now - primaryAt <= PLANNED) {
+        if (now - primaryAt <= PLANNED || now - disturbedAt <= allowed()) {
             return;
         }
         living.stream()

@@ -217,8 +217,7 @@ final class SimStore {
     /** The owner of the lease on which the leader key hangs, whatever name the key contains. */
     Optional<Holder> holder() {
         if (holder == null) {
-            holder = memory.readAll(base)
-                    .get(base + "/leader")
+            holder = memory.get(base + "/leader")
                     .map(entry -> new Holder(
                             entry.leaseId().map(leaseOwner::get).orElse("nobody"),
                             entry.leaseId().orElse("")));
@@ -240,7 +239,7 @@ final class SimStore {
     }
 
     Optional<String> text(String key) {
-        return memory.readAll(base).get(key).map(DcsSnapshot.Entry::text);
+        return memory.get(key).map(DcsSnapshot.Entry::text);
     }
 
     /**
