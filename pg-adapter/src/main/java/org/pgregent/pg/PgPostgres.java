@@ -3,15 +3,11 @@ package org.pgregent.pg;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Map;
 import java.util.Optional;
-import java.util.SortedMap;
-import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.ProgramOptions.Program;
-import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
@@ -21,9 +17,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.ConfigCheck;
-import org.pgregent.pg.config.ConfigPlan;
 import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -35,17 +29,14 @@ import org.pgregent.pg.copy.NewCluster;
 import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.PrivateServer;
 import org.pgregent.pg.copy.ReplicaCreation;
-import org.pgregent.pg.copy.ServerFolders;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.observe.HistoryArchiver;
 import org.pgregent.pg.observe.NotedCluster;
 import org.pgregent.pg.observe.Observer;
-import org.pgregent.pg.observe.Opening;
 import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.observe.ReplayedTimeline;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.Slots;
-import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.process.AtomicFiles;
@@ -56,43 +47,30 @@ import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** The PostgreSQL of one data folder on this machine. Run it as the user who owns the folder; PostgreSQL refuses root. */
 public final class PgPostgres implements Postgres, AutoCloseable {
-
-    private static final Logger LOG = LoggerFactory.getLogger(PgPostgres.class);
-    private static final Duration MAKING_READY = Duration.ofMinutes(10);
 
     private final PgConfig config;
     private final Programs programs;
     private final Connections connections;
     private final DataFolder folder;
     private final PgProcess process;
-    private final ControlData controlData;
     private final PgConfigFiles files;
     private final PgProbe probe;
     private final LocalSql sql;
     private final Observer observer;
-    private final Opening opening;
+    private final PgServer server;
     private final NewCluster newCluster;
     private final ReplicaCreation replicas;
     private final PgRewind rewind;
     private final CrashRecovery crashRecovery;
     private final TimelineCheck timelineCheck;
     private final Slots slots;
-    private final SkippedTimelines skipped;
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
-    private final StartParameters startParameters;
-    private final ConfigChanges changes;
     private final NotedCluster noted;
-    private volatile Optional<PostgresSettings> applied = Optional.empty();
-    private volatile Role writtenFor = Role.REPLICA;
-    /** This node's own configuration changed since the files were written. */
-    private volatile boolean reconfigured;
 
     /** @throws PostgresException if the state folder cannot be made */
     public PgPostgres(PgConfig config) throws PostgresException {
@@ -109,7 +87,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.folder = new DataFolder(config.dataDir(), config.folders().stateDir());
         this.process =
                 new PgProcess(programs, config.dataDir(), config.folders().stateDir());
-        this.controlData = new ControlData(programs, config.dataDir());
+        ControlData controlData = new ControlData(programs, config.dataDir());
         this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()));
         this.probe = new PgProbe(connections);
         this.sql = new LocalSql(connections);
@@ -126,28 +104,22 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.rewind = new PgRewind(config, folder, programs, files, passwords, connections);
         this.crashRecovery = new CrashRecovery(programs, config.dataDir(), files, controlData);
         this.timelineCheck = new TimelineCheck(connections, controlData, new WalRecords(programs, config.dataDir()));
-        this.changes = new ConfigChanges(sql);
+        ConfigChanges changes = new ConfigChanges(sql);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
         this.observer = new Observer(
                 config, folder, process, controlData, files, probe, new ReplayedTimeline(timelineCheck), changes);
-        this.opening = new Opening(config, process, probe);
         this.slots = new Slots(sql);
-        this.skipped = new SkippedTimelines(config.dataDir());
+        SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(config.folders().stateDir(), process, sql, skipped);
         this.scripts = new PgScripts(config);
-        this.startParameters = new StartParameters(controlData);
+        this.server = new PgServer(config, process, probe, controlData, files, changes, rewind, skipped, scripts);
     }
 
     @Override
     public PostgresView observe(Duration timeout) {
         process.log().keepSmall();
-        Optional<PostgresSettings> settings = applied;
-        Optional<String> fingerprint = reconfigured ? Optional.empty() : settings.map(PostgresSettings::fingerprint);
-        Optional<Role> role = settings.filter(ConfigPlan::dependsOnRole).map(known -> writtenFor);
-        PostgresView view = observer.observe(
-                new Observer.Applied(fingerprint, role, settings.isPresent() ? files.commandLine() : Map.of()),
-                Deadline.in(timeout));
+        PostgresView view = observer.observe(server.applied(), Deadline.in(timeout));
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::isOver);
         }
@@ -165,7 +137,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (files.reconfigure(changed) || otherWay) {
             probe.wayChanged();
         }
-        reconfigured = true;
+        server.markReconfigured();
     }
 
     /** Whether the server listens where it is to; if not, it does after its next start. */
@@ -200,7 +172,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     /** Set when a server that this process started, and never was let in by, has nothing to replay that could change that. */
     public Optional<String> lockedOut() {
-        return opening.lockedOut();
+        return server.lockedOut();
     }
 
     @Override
@@ -245,87 +217,15 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void startPrimary(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
-        start(settings, PgConfigFiles.RunAs.PRIMARY, Deadline.in(timeout));
+        requirePresent();
+        server.start(settings, PgConfigFiles.RunAs.PRIMARY, Deadline.in(timeout));
     }
 
     @Override
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
-    }
-
-    /** What changed while they are written is for the next time; and so is all of it, if they cannot be. */
-    private boolean writeFiles(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        boolean wasReconfigured = reconfigured;
-        reconfigured = false;
-        boolean written = false;
-        try {
-            boolean changed = files.write(settings, role, deadline);
-            writtenFor = role.standby() ? Role.REPLICA : Role.PRIMARY;
-            written = true;
-            return changed;
-        } finally {
-            if (wasReconfigured && !written) {
-                reconfigured = true;
-            }
-        }
-    }
-
-    private void start(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
-            throws PostgresException, InterruptedException {
         requirePresent();
-        Optional<ProcFs.Stat> running = process.postmaster();
-        if (running.isPresent()) {
-            continueStart(running.get(), settings, role, deadline);
-            return;
-        }
-        // Making a standby's folder ready may take long; the server's time counts from its start on.
-        Duration patience = deadline.left();
-        Deadline ready = role.standby() ? Deadline.in(MAKING_READY) : deadline;
-        if (role.standby()) {
-            // A clone may have been stopped before this.
-            files.copies().restoreMissing();
-            skipped.dropUnused();
-        }
-        rewind.requireWhole(controlData, ready);
-        rewind.archiveBeforeFollowing(role, controlData);
-        writeFiles(settings, role, ready);
-        Optional<SortedMap<String, String>> former = opening.wantsFormer() ? files.takeBack(role) : Optional.empty();
-        SortedMap<String, String> parameters = former.orElse(files.commandLine());
-        ServerFolders.make(config.dataDir(), files.values());
-        process.start(
-                Gucs.arguments(
-                        config.dataDir(),
-                        files.conf(),
-                        role.standby() ? startParameters.ofStandby(parameters, ready) : parameters),
-                ready);
-        applied = Optional.of(settings);
-        if (former.isPresent()) {
-            // Should the wait end early, what is wanted is written once the server is up.
-            reconfigured = true;
-        }
-        opening.await(role, role.standby() ? Deadline.in(patience) : deadline);
-        files.copies().keep();
-        if (former.isPresent()) {
-            // What is wanted stands in the file again, and is shown as waiting for a restart.
-            Deadline rest = Deadline.in(MAKING_READY);
-            writeFiles(settings, role, rest);
-            reload(rest);
-        }
-    }
-
-    /** It runs already: then in the wanted role, or this is a call at the wrong time. */
-    private void continueStart(
-            ProcFs.Stat running, PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        boolean standby = files.isStandby();
-        if (standby != role.standby()) {
-            throw new PostgresException("cannot start as " + (role.standby() ? "standby" : "primary") + ": postmaster "
-                    + running.pid() + " is running as " + (standby ? "standby" : "primary"));
-        }
-        opening.await(role, deadline);
-        follow(settings, role, deadline);
+        server.start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
     }
 
     @Override
@@ -335,74 +235,19 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (!files.isStandby()) {
             throw new PostgresException("cannot follow another node: this one does not run as a standby");
         }
-        follow(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
-    }
-
-    private void follow(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        Optional<String> conninfo = files.value("primary_conninfo");
-        Optional<String> slot = files.value("primary_slot_name");
-        Optional<String> restore = files.value("restore_command");
-        writeFiles(settings, role, deadline);
-        applied = Optional.of(settings);
-        int major = PgVersions.ofFolder(config.dataDir());
-        boolean upstreamChanged =
-                !conninfo.equals(files.value("primary_conninfo")) || !slot.equals(files.value("primary_slot_name"));
-        boolean restart = upstreamChanged && !PgVersions.CONNINFO_RELOADABLE.isIn(major)
-                || !restore.equals(files.value("restore_command"))
-                        && !PgVersions.RESTORE_COMMAND_RELOADABLE.isIn(major);
-        if (restart) {
-            stop(StopMode.FAST, deadline.left());
-            start(settings, role, deadline);
-        } else {
-            // Also when nothing changed: a former agent may have written the files and died before the reload.
-            reload(deadline);
-            tellOfReload(settings);
-        }
+        server.follow(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
     }
 
     @Override
     public void applyConfiguration(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
         requirePresent();
-        Deadline deadline = Deadline.in(timeout);
-        Map<String, String> former = files.values();
-        // Files that this node's configuration names may have changed too, and only the server reads those.
-        boolean asked = reconfigured;
-        boolean changed = writeFiles(settings, files.role(), deadline);
-        // The files of an earlier agent may be right and never have been read.
-        boolean first = applied.isEmpty();
-        applied = Optional.of(settings);
-        if (changed || first || asked) {
-            changes.tell(former, deadline);
-            if (changes.takesRules(deadline)) {
-                files.copies().keepRules();
-            }
-            reload(deadline);
-        } else {
-            LOG.info("No PostgreSQL configuration items changed, nothing to reload.");
-        }
-        if ((changed || asked) && !first) {
-            tellOfReload(settings);
-        }
-    }
-
-    private void reload(Deadline deadline) throws PostgresException, InterruptedException {
-        Optional<ProcFs.Stat> postmaster = process.postmaster();
-        if (postmaster.isPresent()) {
-            LOG.info("PostgreSQL reads its configuration anew");
-            process.signal("HUP", postmaster.get(), deadline);
-        }
-    }
-
-    private void tellOfReload(PostgresSettings settings) {
-        scripts.tell(settings, new Callback(Callback.Event.ON_RELOAD, files.isStandby() ? Role.REPLICA : Role.PRIMARY));
+        server.applyConfiguration(settings, Deadline.in(timeout));
     }
 
     @Override
     public void stop(StopMode mode, Duration timeout) throws PostgresException, InterruptedException {
-        probe.close();
-        process.stop(mode, Deadline.in(timeout));
+        server.stop(mode, Deadline.in(timeout));
     }
 
     @Override
@@ -460,8 +305,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         process.requireStopped("rewinding it");
         Deadline deadline = Deadline.in(timeout);
         if (!folder.isHalfRewound()) {
-            // pg_rewind would recover a crashed folder itself, but not one that still asks for standby, and not before
-            // 13.
+            // pg_rewind recovers a crashed folder itself only from version 13 on, and never that of a standby.
             recoverCrash(deadline.left());
             rewind.archive(deadline);
         }
@@ -478,9 +322,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         process.requireStopped("recovering it");
         Deadline deadline = Deadline.in(timeout);
         process.clearTheWay(deadline);
-        SortedMap<String, String> parameters =
-                applied.isPresent() ? files.commandLine() : Gucs.controlled(Map.of(), config, LOG::warn);
-        crashRecovery.run(startParameters.ofStandby(parameters, deadline), deadline);
+        crashRecovery.run(server.recoveryParameters(deadline), deadline);
     }
 
     @Override

@@ -110,9 +110,8 @@ public final class Commands {
                 throw new PostgresException(name + " did not end in time and was killed; it said: "
                         + new Result(name, -1, output.lines()).lastWords());
             }
-            // A straggler may still hold the other end of the pipe; it is not waited for. In steps: if this process
-            // stands still
-            // meanwhile, what is in the pipe is read after that.
+            // A straggler may still hold the other end of the pipe; it is not waited for.
+            // In steps: if this process stands still meanwhile, what is in the pipe is read after that.
             for (int step = 0; step < OUTPUT_STEPS && output.isAlive(); step++) {
                 output.join(OUTPUT_STEP_MILLIS);
             }

@@ -1,11 +1,9 @@
 package org.pgregent.pg.process;
 
 import java.io.IOException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
@@ -46,7 +44,7 @@ public final class DataFolder {
             if (content.hasControl()) {
                 return stateOfDatabase(phase);
             }
-            if (isEmpty(dataDir)) {
+            if (FolderContent.isEmpty(dataDir)) {
                 return DataDir.EMPTY;
             }
             return phase == Phase.NONE ? DataDir.INVALID : DataDir.UNFINISHED;
@@ -72,21 +70,6 @@ public final class DataFolder {
         };
     }
 
-    /** Dot files and a file system's lost+found do not count. */
-    private static boolean isEmpty(Path folder) throws IOException {
-        try (DirectoryStream<Path> entries = Files.newDirectoryStream(folder)) {
-            for (Path entry : entries) {
-                String name = entry.getFileName().toString();
-                if (!name.startsWith(".") && !name.equals("lost+found")) {
-                    return false;
-                }
-            }
-            return true;
-        } catch (NoSuchFileException notThere) {
-            return true;
-        }
-    }
-
     /** Empties the folder for initdb or pg_basebackup. */
     public void beginFilling() throws PostgresException {
         fill(false);
@@ -106,7 +89,7 @@ public final class DataFolder {
      */
     public void leaveToCommand(boolean keep) throws PostgresException {
         fill(keep);
-        deleteEmptyFolder();
+        content.deleteEmptyFolder();
     }
 
     /** From now on its content counts for nothing but what a command makes of it that keeps data. */
@@ -148,9 +131,9 @@ public final class DataFolder {
                 return;
             }
             notes.begin(Phase.FAILED);
-            // Without a note of this agent there was nothing here a moment ago. If there is something now, a disk was
-            // just mounted.
-            if (!keep && phase != Phase.NONE && Files.exists(dataDir) && !isEmpty(dataDir)) {
+            // Without a note of this agent the folder was empty a moment ago.
+            // If it has content now, a disk was just mounted.
+            if (!keep && phase != Phase.NONE && Files.exists(dataDir) && !FolderContent.isEmpty(dataDir)) {
                 LOG.info("emptying the data folder {}, which was not finished", dataDir);
                 content.emptyWithLinkTargets();
             }
@@ -169,7 +152,7 @@ public final class DataFolder {
         try {
             List<Path> free = new ArrayList<>();
             for (Path target : targets) {
-                if (!Files.exists(target) || Files.isDirectory(target) && isEmpty(target)) {
+                if (!Files.exists(target) || Files.isDirectory(target) && FolderContent.isEmpty(target)) {
                     free.add(target);
                 }
             }
@@ -190,7 +173,7 @@ public final class DataFolder {
 
     /** Sets a database aside before the folder is filled anew. Where it cannot be renamed, a copy that was interrupted is given up. */
     private void spare(Phase phase) throws PostgresException {
-        if (!isFixed()) {
+        if (!content.isFixed()) {
             LOG.warn("the data folder {} was not finished, but holds a database cluster: it is set aside", dataDir);
             setAside();
         } else if (phase == Phase.SETTING_UP) {
@@ -342,7 +325,7 @@ public final class DataFolder {
         if (!Files.exists(dataDir, LinkOption.NOFOLLOW_LINKS)) {
             return;
         }
-        if (isFixed()) {
+        if (content.isFixed()) {
             throw new PostgresException(
                     "cannot rename the data folder " + dataDir
                             + ": it is a mount point, or its parent folder is not writable. Set postgresql.data_dir to a folder below it");
@@ -364,40 +347,14 @@ public final class DataFolder {
                 return;
             }
             LOG.warn("deleting the data folder {}", dataDir);
-            // pg_control goes first. If this is stopped before, all is there and in use; if after, the rest may be
-            // deleted.
+            // pg_control is deleted first. If the agent stops before that, the data is whole and stays in use;
+            // if it stops later, the rest may be deleted.
             notes.begin(Phase.FAILED);
             content.emptyWithLinkTargets();
-            deleteEmptyFolder();
+            content.deleteEmptyFolder();
             notes.clear();
         } catch (IOException e) {
             throw new PostgresException("cannot delete the data folder " + dataDir + ": " + reason(e), e);
-        }
-    }
-
-    private void deleteEmptyFolder() {
-        try {
-            if (!Files.isSymbolicLink(dataDir)) {
-                Files.deleteIfExists(dataDir);
-            }
-        } catch (IOException e) {
-            LOG.debug(
-                    "the data folder {} stays: it is a mount point, holds something, or its parent is not ours",
-                    dataDir,
-                    e);
-        }
-    }
-
-    private boolean isFixed() {
-        return isMountPoint() || !Files.isWritable(dataDir.getParent());
-    }
-
-    private boolean isMountPoint() {
-        try {
-            return !Files.getAttribute(dataDir, "unix:dev").equals(Files.getAttribute(dataDir.getParent(), "unix:dev"));
-        } catch (IOException e) {
-            LOG.debug("cannot tell whether {} is a mount point", dataDir, e);
-            return false;
         }
     }
 

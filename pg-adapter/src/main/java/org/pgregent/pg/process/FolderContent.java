@@ -8,6 +8,7 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.StandardCopyOption;
@@ -23,6 +24,48 @@ import org.slf4j.LoggerFactory;
 public record FolderContent(Path dataDir) {
 
     private static final Logger LOG = LoggerFactory.getLogger(FolderContent.class);
+
+    /** Dot files and a file system's lost+found do not count. */
+    static boolean isEmpty(Path folder) throws IOException {
+        try (DirectoryStream<Path> entries = Files.newDirectoryStream(folder)) {
+            for (Path entry : entries) {
+                String name = entry.getFileName().toString();
+                if (!name.startsWith(".") && !name.equals("lost+found")) {
+                    return false;
+                }
+            }
+            return true;
+        } catch (NoSuchFileException notThere) {
+            return true;
+        }
+    }
+
+    void deleteEmptyFolder() {
+        try {
+            if (!Files.isSymbolicLink(dataDir)) {
+                Files.deleteIfExists(dataDir);
+            }
+        } catch (IOException e) {
+            LOG.debug(
+                    "the data folder {} stays: it is a mount point, holds something, or its parent is not ours",
+                    dataDir,
+                    e);
+        }
+    }
+
+    /** Whether the folder cannot be renamed. */
+    boolean isFixed() {
+        return isMountPoint() || !Files.isWritable(dataDir.getParent());
+    }
+
+    private boolean isMountPoint() {
+        try {
+            return !Files.getAttribute(dataDir, "unix:dev").equals(Files.getAttribute(dataDir.getParent(), "unix:dev"));
+        } catch (IOException e) {
+            LOG.debug("cannot tell whether {} is a mount point", dataDir, e);
+            return false;
+        }
+    }
 
     Path pgControl() {
         return dataDir.resolve("global/pg_control");
