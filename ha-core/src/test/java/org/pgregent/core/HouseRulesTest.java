@@ -29,7 +29,8 @@ class HouseRulesTest {
 
     private static final String MODEL = "org.pgregent.core.model..";
     private static final String DECIDE = "org.pgregent.core.decide..";
-    private static final String RACE = "org.pgregent.core.race..";
+    private static final String SYNC = "org.pgregent.core.sync..";
+private static final String RACE = "org.pgregent.core.race..";
     private static final String RULES = "org.pgregent.core.rules..";
     private static final String AGENT = "org.pgregent.core.agent..";
     private static final String CLUSTER = "org.pgregent.core.cluster..";
@@ -86,14 +87,14 @@ class HouseRulesTest {
     @Test
     void decisionsAreMadeOfValues() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, DECIDE, RACE, RULES))
-                .should(onlyDependOnClassesThat(isAValue().or(resideInAnyPackage(MODEL, DECIDE, RACE, RULES)))));
+                .that(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES))
+                .should(onlyDependOnClassesThat(isAValue().or(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES)))));
     }
 
     @Test
     void decisionsAskForNoTimeChanceOrWait() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, DECIDE, RACE, RULES))
+                .that(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES))
                 .should(never(ArchConditions.accessTargetWhere(reachesForTheWorld()))));
     }
 
@@ -109,12 +110,14 @@ class HouseRulesTest {
 
     @Test
     void theRaceIsJudgedAndNotActedOn() {
-        use(RACE, RACE, DECIDE, MODEL);
+        use(RACE, RACE, DECIDE, MODEL); }
+
+@Test void synchronousReplicationIsPlannedAndNotActedOn() { use(SYNC, SYNC, DECIDE, MODEL);
     }
 
     @Test
     void rulesKnowTheRaceDecisionsAndTheModel() {
-        use(RULES, RULES, RACE, DECIDE, MODEL);
+        use(RULES, RULES, RACE, SYNC, DECIDE, MODEL);
     }
 
     @Test
@@ -135,7 +138,7 @@ class HouseRulesTest {
     @Test
     void everyClassHasItsPlaceInThePlan() {
         check(classes()
-                .should(ArchConditions.be(resideInAnyPackage(MODEL, DECIDE, RACE, RULES, AGENT, CLUSTER, PORT))));
+                .should(ArchConditions.be(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES, AGENT, CLUSTER, PORT))));
     }
 
     @Test

@@ -1,5 +1,11 @@
 package org.pgregent.pg;
 
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.pg.process.Mark;
+import java.nio.file.Files;
+import java.util.List;
+import org.pgregent.pg.config.ClientGate;
+import org.pgregent.pg.observe.WalSenders;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -70,7 +76,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
-    private final NotedCluster noted;
+    private final NotedCluster noted; private final WalSenders senders; private final Mark freshCopy;
 
     /** @throws PostgresException if the state folder cannot be made */
     public PgPostgres(PgConfig config) throws PostgresException {
@@ -113,13 +119,13 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(config.folders().stateDir(), process, sql, skipped);
         this.scripts = new PgScripts(config);
-        this.server = new PgServer(config, process, probe, controlData, files, changes, rewind, skipped, scripts);
+        this.server = new PgServer(config, process, probe, controlData, files, changes, rewind, skipped, scripts, new ClientGate(files, passwords)); this.senders = new WalSenders(sql); this.freshCopy = new Mark(config.folders().stateDir().resolve("fresh-copy"));
     }
 
     @Override
     public PostgresView observe(Duration timeout) {
         process.log().keepSmall();
-        PostgresView view = observer.observe(server.applied(), Deadline.in(timeout));
+        PostgresView view = observer.observe(server.applied(), freshCopy, Deadline.in(timeout));
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::isOver);
         }
@@ -225,6 +231,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
         requirePresent();
+        if (Files.exists(config.dataDir().resolve("backup_label"))) {
+            // A person may have restored it.
+            freshCopy.set(true);
+        }
         server.start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
     }
 
@@ -272,7 +282,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             timelineCheck.requireAnswerOf(
                     source.orElseThrow(() -> new PostgresException(folder.interrupted())), deadline);
         }
-        replicas.run(settings, source, deadline);
+        freshCopy.set(true); replicas.run(settings, source, deadline);
         files.makeStandby();
         folder.finished();
         // Should the rest fail, the copy is there all the same, and each start writes the files anew.
@@ -346,6 +356,26 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException {
         slots.sync(plan, Deadline.in(timeout));
+    }
+
+    @Override
+    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException {
+        senders.awaitNames(names, wereEmpty, Deadline.in(timeout));
+    }
+
+    @Override
+    public void admitClients(Duration timeout) throws PostgresException, InterruptedException {
+        server.admitClients(Deadline.in(timeout));
+    }
+
+    @Override
+    public void endSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException {
+        senders.end(pids, Deadline.in(timeout));
+    }
+
+    @Override
+    public void noteCaughtUp() throws PostgresException {
+        freshCopy.set(false);
     }
 
     private void requirePresent() throws PostgresException {

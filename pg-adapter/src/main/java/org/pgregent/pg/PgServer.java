@@ -1,5 +1,7 @@
 package org.pgregent.pg;
 
+import org.pgregent.pg.config.ClientGate;
+import org.pgregent.pg.process.Mark;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -33,7 +35,8 @@ import org.slf4j.LoggerFactory;
 final class PgServer {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgServer.class);
-    private static final Duration MAKING_READY = Duration.ofMinutes(10);
+    private static final Duration POLL = Duration.ofMillis(10);
+private static final Duration MAKING_READY = Duration.ofMinutes(10);
 
     private final PgConfig config;
     private final PgProcess process;
@@ -44,7 +47,9 @@ final class PgServer {
     private final PgRewind rewind;
     private final SkippedTimelines skipped;
     private final PgScripts scripts;
-    private final Opening opening;
+    private final ClientGate gate;
+private final Mark clientsHeld;
+private final Opening opening;
     private final StartParameters startParameters;
     private volatile Optional<PostgresSettings> applied = Optional.empty();
     private volatile Role writtenFor = Role.REPLICA;
@@ -60,7 +65,7 @@ final class PgServer {
             ConfigChanges changes,
             PgRewind rewind,
             SkippedTimelines skipped,
-            PgScripts scripts) {
+            PgScripts scripts, ClientGate gate) {
         this.config = config;
         this.process = process;
         this.probe = probe;
@@ -69,7 +74,7 @@ final class PgServer {
         this.changes = changes;
         this.rewind = rewind;
         this.skipped = skipped;
-        this.scripts = scripts;
+        this.scripts = scripts; this.gate = gate; this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"));
         this.opening = new Opening(config, process, probe);
         this.startParameters = new StartParameters(controlData);
     }
@@ -78,7 +83,7 @@ final class PgServer {
         Optional<PostgresSettings> settings = applied;
         Optional<String> fingerprint = reconfigured ? Optional.empty() : settings.map(PostgresSettings::fingerprint);
         Optional<Role> role = settings.filter(ConfigPlan::dependsOnRole).map(known -> writtenFor);
-        return new Observer.Applied(fingerprint, role, settings.isPresent() ? files.commandLine() : Map.of());
+        return new Observer.Applied(fingerprint, role, settings.isPresent() ? files.commandLine() : Map.of(), files.synchronousCommit(), clientsHeld.isSet());
     }
 
     /** This node's own configuration has changed: {@link #applied} has no fingerprint until the files are written again. */
@@ -115,10 +120,11 @@ final class PgServer {
         rewind.requireWhole(controlData, ready);
         rewind.archiveBeforeFollowing(role, controlData);
         writeFiles(settings, role, ready);
-        Optional<SortedMap<String, String>> former = opening.wantsFormer() ? files.takeBack(role) : Optional.empty();
+        Optional<SortedMap<String, String>> former = opening.wantsFormer() ? files.takeBack(settings, role) : Optional.empty();
         SortedMap<String, String> parameters = former.orElse(files.commandLine());
         ServerFolders.make(config.dataDir(), files.values());
-        process.start(
+        clientsHeld.set(settings.isStrict() && !role.standby());
+gate.around(clientsHeld.isSet(), () -> { process.start(
                 Gucs.arguments(
                         config.dataDir(),
                         files.conf(),
@@ -129,7 +135,7 @@ final class PgServer {
             // Should the wait end early, what is wanted is written once the server is up.
             reconfigured = true;
         }
-        opening.await(role, role.standby() ? Deadline.in(patience) : deadline);
+        opening.await(role, role.standby() ? Deadline.in(patience) : deadline); });
         files.copies().keep();
         if (former.isPresent()) {
             // What is wanted stands in the file again, and is shown as waiting for a restart.
@@ -184,7 +190,10 @@ final class PgServer {
         // The files of an earlier agent may be right and never have been read.
         boolean first = applied.isEmpty();
         applied = Optional.of(settings);
-        if (changed || first || asked) {
+        if (settings.replacesNames()) {
+            changes.tell(former, deadline);
+            loadNames(settings, deadline);
+        } else if (changed || first || asked) {
             changes.tell(former, deadline);
             if (changes.takesRules(deadline)) {
                 files.copies().keepRules();
@@ -221,7 +230,40 @@ final class PgServer {
         }
     }
 
+    private void loadNames(PostgresSettings settings, Deadline deadline) throws PostgresException, InterruptedException {
+        if (settings.isStrict() && files.isStandby()) {
+            clientsHeld.set(true);
+        }
+        reloadAndWait(clientsHeld.isSet(), deadline);
+        changes.requireNames(settings.synchronous().orElseThrow().names(), deadline);
+    }
+
+    void admitClients(Deadline deadline) throws PostgresException, InterruptedException {
+        reloadAndWait(false, deadline);
+        clientsHeld.set(false);
+    }
+
+    private void reloadAndWait(boolean holdClients, Deadline deadline) throws PostgresException, InterruptedException {
+        
+        gate.around(holdClients, () -> {
+            String before = changes.lastRead(deadline);
+            signalReload(deadline);
+            while (changes.lastRead(deadline).equals(before)) {
+                deadline.require("waiting until PostgreSQL has read its configuration");
+                deadline.pause(POLL);
+            }
+        });
+    }
+
     private void reload(Deadline deadline) throws PostgresException, InterruptedException {
+        if (clientsHeld.isSet() && process.postmaster().isPresent()) {
+            reloadAndWait(true, deadline);
+        } else {
+            signalReload(deadline);
+        }
+    }
+
+    private void signalReload(Deadline deadline) throws PostgresException, InterruptedException {
         Optional<ProcFs.Stat> postmaster = process.postmaster();
         if (postmaster.isPresent()) {
             LOG.info("PostgreSQL reads its configuration anew");

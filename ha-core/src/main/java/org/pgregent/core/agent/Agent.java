@@ -318,9 +318,8 @@ public final class Agent implements AutoCloseable {
         boolean unchanged =
                 decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
         NodeView node = unchanged ? before : nodeReader.read(budget.next(), effects.claim(), shutdownRequested);
-        memberWriter.publish(
-                cluster,
-                node,
+        boolean noSync = decision.memory().standby().isUnfit();
+        memberWriter.publish(cluster, noSync ? node.with(node.tags().withNoSync(), node.postgres()) : node,
                 leads(decision, done) && isToBecomePrimary(decision, node),
                 decision.memory().restart().planned(),
                 settings.paused(),

@@ -120,6 +120,11 @@ final class Effects {
             return recordPosition(record.optime(), record.seenStatusVersion(), c);
         } else if (action instanceof Action.RecordTimeline record) {
             return writeStatus(layout.renderStatus(record.next(), status(c)), record.seenStatusVersion(), c);
+        } else if (action instanceof Action.WriteSync write) {
+            return writeAsLeader(layout.sync(), layout.renderObject(write.sync().fields()), write.seenVersion(), c);
+        } else if (action instanceof Action.DeleteSync delete) {
+            Expect seen = Expect.at(new Version(delete.seenVersion()));
+            return mayStillWriteForTheLeader() && written("sync", dcs.delete(layout.sync(), seen, c.budget().next()));
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
             return writeFailover(FailoverRequest.NONE, clear.seenVersion(), c);
@@ -145,16 +150,7 @@ final class Effects {
                             layout.initialize(),
                             Expect.at(new Version(withdraw.seenVersion())),
                             c.budget().next()));
-        } else if (action instanceof Action.WriteConfig config) {
-            return mayStillWriteForTheLeader()
-                    && written(
-                            "config",
-                            dcs.put(
-                                    layout.config(),
-                                    layout.renderObject(c.config().document()),
-                                    atOrAbsent(config.seenVersion()),
-                                    Optional.empty(),
-                                    c.budget().next()));
+        } else if (action instanceof Action.WriteConfig config) { return writeAsLeader(layout.config(), layout.renderObject(c.config().document()), config.seenVersion(), c);
         } else if (action instanceof Action.RestartGuard restart) {
             boolean there = deadman.ensure(inTime(Duration.ofSeconds(2)));
             acknowledged = deadman.observe();
@@ -183,7 +179,7 @@ final class Effects {
             ending = Optional.of(new Ending(end.exitCode(), end.message()));
             return true;
         } else if (action instanceof Action.Task task) {
-            work.start(task, c.settings(), this::acknowledged);
+            work.start(task, c.settings(), c.cluster(), this::acknowledged);
             if (task instanceof Action.Reinitialize copy) {
                 orders.answer(copy.order(), new OrderBoard.Answer(true, "reinitialize started"));
             }
@@ -305,15 +301,11 @@ final class Effects {
     }
 
     private boolean writeStatus(byte[] content, Optional<String> seenVersion, Context c) throws DcsException {
-        return mayStillWriteForTheLeader()
-                && written(
-                        "status",
-                        dcs.put(
-                                layout.status(),
-                                content,
-                                atOrAbsent(seenVersion.filter(v -> !v.isEmpty())),
-                                Optional.empty(),
-                                c.budget().next()));
+        return writeAsLeader(layout.status(), content, seenVersion.filter(v -> !v.isEmpty()), c);
+    }
+
+    private boolean writeAsLeader(String key, byte[] content, Optional<String> seenVersion, Context c) throws DcsException {
+        return mayStillWriteForTheLeader() && written(key, dcs.put(key, content, atOrAbsent(seenVersion), Optional.empty(), c.budget().next()));
     }
 
     private static Optional<StatusView> status(Context c) {
@@ -321,15 +313,7 @@ final class Effects {
     }
 
     private boolean writeFailover(FailoverRequest request, String seenVersion, Context c) throws DcsException {
-        return mayStillWriteForTheLeader()
-                && written(
-                        "failover",
-                        dcs.put(
-                                layout.failover(),
-                                layout.renderFailover(request),
-                                Expect.at(new Version(seenVersion)),
-                                Optional.empty(),
-                                c.budget().next()));
+        return writeAsLeader(layout.failover(), layout.renderFailover(request), Optional.of(seenVersion), c);
     }
 
     private boolean deleteLeader(Context c) throws DcsException {

@@ -1,5 +1,6 @@
 package org.pgregent.core.agent;
 
+import org.pgregent.core.model.ClusterView;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
@@ -34,6 +35,10 @@ final class PostgresWork {
     private static final Duration RESTART_REPLICA = Duration.ofMinutes(10);
     private static final Duration PERMISSION_POLL = Duration.ofMillis(50);
     private static final Duration QUERY = Duration.ofSeconds(30);
+
+    /** Short, because a standby that dies meanwhile holds up all commits until this task has ended. It is tried again. */
+    private static final Duration NAMES_IN_FORCE = Duration.ofSeconds(2);
+
 
     private final Postgres postgres;
     private final Scripts scripts;
@@ -77,8 +82,8 @@ final class PostgresWork {
     }
 
     /** @param guard what the guard last acknowledged, asked again at the last moment */
-    void start(Action.Task task, Settings settings, Supplier<GuardView> guard) {
-        runner.start(task.kind(), body(task, settings, guard));
+    void start(Action.Task task, Settings settings, ClusterView cluster, Supplier<GuardView> guard) {
+        runner.start(task.kind(), body(task, settings, settings.postgresIn(cluster), guard));
     }
 
     private interface Work {
@@ -92,15 +97,15 @@ final class PostgresWork {
         };
     }
 
-    private TaskRunner.Body body(Action.Task task, Settings settings, Supplier<GuardView> guard) {
-        PostgresSettings pg = settings.postgres();
+    private TaskRunner.Body body(Action.Task task, Settings settings, PostgresSettings pg, Supplier<GuardView> guard) {
+Optional<Duration> stopTimeout = settings.sync().stopTimeout();
         if (task instanceof Action.StopPostgres stop) {
             return work(() -> {
                 if (!stop.immediate()) {
                     // There is no time for before_stop if PostgreSQL must be down by the end of a lease.
                     scripts.beforeStop(pg, hurry(guard));
                 }
-                postgres.stop(stop.immediate() ? StopMode.IMMEDIATE : StopMode.FAST, STOP);
+                if (!stop.immediate() && stopTimeout.isPresent()) { stopWithin(stopTimeout.get()); } else { postgres.stop(stop.immediate() ? StopMode.IMMEDIATE : StopMode.FAST, STOP); }
             });
         } else if (task instanceof Action.StartPrimary) {
             return work(() -> {
@@ -108,10 +113,10 @@ final class PostgresWork {
                 postgres.startPrimary(pg, startTimeout(settings));
             });
         } else if (task instanceof Action.RestartPrimary restart) {
-            return work(() -> restartPrimary(pg, restart.timeout().orElse(startTimeout(settings)), guard));
+            return work(() -> { stopToRestart(pg, stopTimeout, guard); restartPrimary(pg, restart.timeout().orElse(startTimeout(settings)), guard); });
         } else if (task instanceof Action.RestartReplica restart) {
             return work(() -> {
-                stopToRestart(pg, guard);
+                stopToRestart(pg, Optional.empty(), guard);
                 postgres.startReplica(pg, restart.upstream(), restart.timeout().orElse(RESTART_REPLICA));
             });
         } else if (task instanceof Action.PrePromote) {
@@ -137,7 +142,32 @@ final class PostgresWork {
         } else if (task instanceof Action.Checkpoint) {
             return work(() -> postgres.checkpoint(Duration.ofMinutes(10)));
         }
-        return dataWork(task, pg, guard);
+        return task.kind().isOfSynchronousMode() ? work(syncWork(task, settings)) : dataWork(task, pg, guard);
+    }
+
+    private Work syncWork(Action.Task task, Settings settings) {
+        if (task instanceof Action.SetStandbyNames set) {
+            var names = new PostgresSettings.Synchronous(set.names(), true, settings.sync().strict());
+            return () -> postgres.applyConfiguration(settings.postgres().with(names), QUERY);
+        } else if (task instanceof Action.AwaitStandbyNames await) {
+            return () -> postgres.awaitStandbyNames(await.names(), await.wereEmpty(), NAMES_IN_FORCE);
+        } else if (task instanceof Action.AdmitClients) {
+            return () -> postgres.admitClients(QUERY);
+        } else if (task instanceof Action.EndSenders end) {
+            return () -> postgres.endSenders(end.pids(), QUERY);
+        } else if (task instanceof Action.NoteCaughtUp) {
+            return postgres::noteCaughtUp;
+        }
+        throw new IllegalStateException("no work for " + task);
+    }
+
+    private void stopWithin(Duration primaryStopTimeout) throws PostgresException, InterruptedException {
+        try {
+            postgres.stop(StopMode.FAST, primaryStopTimeout);
+        } catch (PostgresException e) {
+            LOG.warn("primary_stop_timeout: ending PostgreSQL at once, because {}", e.getMessage());
+            postgres.stop(StopMode.IMMEDIATE, STOP);
+        }
     }
 
     /** Tasks that make, copy, mend or move the data folder. */
@@ -178,12 +208,11 @@ final class PostgresWork {
     }
 
     /** Clients are cut in any case, so what does not end in order is ended at once, and recovers when it starts again. */
-    private void stopToRestart(PostgresSettings settings, Supplier<GuardView> guard)
+    private void stopToRestart(PostgresSettings settings, Optional<Duration> stopTimeout, Supplier<GuardView> guard)
             throws PostgresException, InterruptedException {
         scripts.beforeStop(settings, hurry(guard));
         try {
-            stopInOrder();
-        } catch (PostgresException e) {
+            if (stopTimeout.isPresent()) { stopWithin(stopTimeout.get()); } else { stopInOrder(); } } catch (PostgresException e) {
             LOG.warn("restart: ending PostgreSQL at once, for {}", e.getMessage());
             postgres.stop(StopMode.IMMEDIATE, STOP);
         }
@@ -215,7 +244,7 @@ final class PostgresWork {
      */
     private void restartPrimary(PostgresSettings settings, Duration timeout, Supplier<GuardView> guard)
             throws PostgresException, InterruptedException {
-        stopToRestart(settings, guard);
+        
         long until = clock.monotonicNanos() + timeout.toNanos();
         while (objection(guard).isPresent() && clock.monotonicNanos() - until < 0) {
             runner.pause(PERMISSION_POLL);

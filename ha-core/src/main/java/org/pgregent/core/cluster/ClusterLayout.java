@@ -79,7 +79,7 @@ public final class ClusterLayout {
 
     /** The keys whose change wakes the agents. Not members and status, which change all the time. */
     public Set<String> wakingKeys() {
-        return Set.of(leader(), initialize(), config(), failover());
+        return Set.of(leader(), initialize(), config(), failover(), sync());
     }
 
     /** @param readNanos when the read was about to be sent, on this node's monotonic clock */
@@ -142,8 +142,7 @@ public final class ClusterLayout {
     }
 
     private Optional<Versioned<SyncView>> sync(DcsSnapshot snapshot) {
-        return snapshot.get(sync()).flatMap(entry -> Json.object(entry.text())
-                .map(fields -> new Versioned<>(new SyncView(fields), version(entry))));
+        return snapshot.get(sync()).map(entry -> new Versioned<>(SyncView.of(Json.object(entry.text()).orElse(Map.of())), version(entry)));
     }
 
     /** Old agents write the position alone, under another key. */
@@ -226,7 +225,7 @@ public final class ClusterLayout {
         return Json.write(lines);
     }
 
-    /** What the update says, then what was there and we do not know; slots and retain_slots stay when the update has none. */
+    
     /** The status key with the number of the timeline that is about to begin; the rest of it stays. */
     public byte[] renderStatus(Timeline next, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
@@ -235,6 +234,7 @@ public final class ClusterLayout {
         return Json.write(fields);
     }
 
+    /** The update, and the fields that we do not know; slots and retain_slots stay if the update has none. */
     public byte[] renderStatus(StatusUpdate update, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
         update.optime().ifPresent(lsn -> fields.put("optime", lsn.bytes()));

@@ -1,5 +1,7 @@
 package org.pgregent.core.decide;
 
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -56,6 +58,11 @@ public sealed interface Action {
     /** Publishes the last position, and leaves the leader key to its lease. */
     record RecordPosition(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
 
+    /** Writes the key sync. */
+    record WriteSync(SyncView sync, Optional<String> seenVersion) implements Action {}
+
+    record DeleteSync(String seenVersion) implements Action {}
+
     /** Empties the failover key: what it asked for is done, or will not be done. */
     record ClearFailover(String seenVersion) implements Action {}
 
@@ -100,6 +107,46 @@ public sealed interface Action {
         @Override
         public TaskKind kind() {
             return TaskKind.APPLY_CONFIGURATION;
+        }
+    }
+
+    /** Writes them to the file and reloads. In strict mode a standby also begins to refuse new sessions. */
+    record SetStandbyNames(StandbyNames names) implements Task {
+        @Override
+        public TaskKind kind() {
+            return TaskKind.SET_STANDBY_NAMES;
+        }
+    }
+
+    /** @param wereEmpty commits may not wait at all yet */
+    record AwaitStandbyNames(StandbyNames names, boolean wereEmpty) implements Task {
+        @Override
+        public TaskKind kind() {
+            return TaskKind.AWAIT_STANDBY_NAMES;
+        }
+    }
+
+    /** Strict mode: accepts new sessions again. */
+    record AdmitClients() implements Task {
+        @Override
+        public TaskKind kind() {
+            return TaskKind.ADMIT_CLIENTS;
+        }
+    }
+
+    /** Terminates these WAL senders. */
+    record EndSenders(List<Integer> pids) implements Task {
+        @Override
+        public TaskKind kind() {
+            return TaskKind.END_SENDERS;
+        }
+    }
+
+    /** Removes the mark of a fresh copy. */
+    record NoteCaughtUp() implements Task {
+        @Override
+        public TaskKind kind() {
+            return TaskKind.NOTE_CAUGHT_UP;
         }
     }
 

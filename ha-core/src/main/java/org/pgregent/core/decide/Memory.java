@@ -22,7 +22,11 @@ public record Memory(
         HandoverMemory handover,
         RecoveryMemory recovery,
         RestartMemory restart,
-        TaskMemory tasks) {
+        SyncMemory sync, StandbyMemory standby, TaskMemory tasks) {
+
+/** One of the parts. */
+public sealed interface Part permits StoreMemory, LeaderMemory, FencingMemory, RaceMemory, PromotionMemory, HandoverMemory, RecoveryMemory, RestartMemory, SyncMemory, StandbyMemory, TaskMemory {}
+
 
     /** Nothing yet. */
     public static Memory startingAt(long nanos) {
@@ -37,7 +41,7 @@ public record Memory(
                 HandoverMemory.NONE,
                 RecoveryMemory.NONE,
                 RestartMemory.NONE,
-                TaskMemory.NONE);
+                SyncMemory.NONE, StandbyMemory.NONE, TaskMemory.NONE);
     }
 
     /** The memory before the rules are asked. Each part is made from what the others were at the last decision. */
@@ -53,7 +57,7 @@ public record Memory(
                 last.promotion.updated(s),
                 last.handover.updated(s),
                 last.recovery.updated(s),
-                last.restart,
+                last.restart, last.sync.updated(s), last.standby.updated(s),
                 last.tasks.updated(s));
     }
 
@@ -71,61 +75,26 @@ public record Memory(
     }
 
     public Memory ending(String why) {
-        return new Memory(
-                startedNanos,
-                Optional.of(why),
-                store,
-                leader,
-                fencing,
-                race,
-                promotion,
-                handover,
-                recovery,
-                restart,
-                tasks);
+        return with(Optional.of(why), store);
     }
 
-    public Memory with(StoreMemory next) {
-        return new Memory(
-                startedNanos, ending, next, leader, fencing, race, promotion, handover, recovery, restart, tasks);
+    /** The same with this part in the place of the one of its kind. */
+    public Memory with(Part next) {
+        return with(ending, next);
     }
 
-    public Memory with(LeaderMemory next) {
-        return new Memory(
-                startedNanos, ending, store, next, fencing, race, promotion, handover, recovery, restart, tasks);
-    }
-
-    public Memory with(FencingMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, next, race, promotion, handover, recovery, restart, tasks);
-    }
-
-    public Memory with(RaceMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, fencing, next, promotion, handover, recovery, restart, tasks);
-    }
-
-    public Memory with(PromotionMemory next) {
-        return new Memory(startedNanos, ending, store, leader, fencing, race, next, handover, recovery, restart, tasks);
-    }
-
-    public Memory with(HandoverMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, fencing, race, promotion, next, recovery, restart, tasks);
-    }
-
-    public Memory with(RecoveryMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, fencing, race, promotion, handover, next, restart, tasks);
-    }
-
-    public Memory with(RestartMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, fencing, race, promotion, handover, recovery, next, tasks);
-    }
-
-    public Memory with(TaskMemory next) {
-        return new Memory(
-                startedNanos, ending, store, leader, fencing, race, promotion, handover, recovery, restart, next);
+    private Memory with(Optional<String> ends, Part next) {
+        return new Memory(startedNanos, ends,
+next instanceof StoreMemory part ? part : store,
+next instanceof LeaderMemory part ? part : leader,
+next instanceof FencingMemory part ? part : fencing,
+next instanceof RaceMemory part ? part : race,
+next instanceof PromotionMemory part ? part : promotion,
+next instanceof HandoverMemory part ? part : handover,
+next instanceof RecoveryMemory part ? part : recovery,
+next instanceof RestartMemory part ? part : restart,
+next instanceof SyncMemory part ? part : sync,
+next instanceof StandbyMemory part ? part : standby,
+next instanceof TaskMemory part ? part : tasks);
     }
 }

@@ -15,7 +15,7 @@ import org.pgregent.core.model.Timeline;
  * @param announced this node's member key is to say that it may become primary, though its PostgreSQL is stopped
  */
 public record PromotionMemory(
-        Optional<Check> check, Optional<Timeline> nextTimeline, boolean allowed, boolean announced) {
+        Optional<Check> check, Optional<Timeline> nextTimeline, boolean allowed, boolean announced) implements Memory.Part {
 
     static final PromotionMemory NONE = new PromotionMemory(Optional.empty(), Optional.empty(), false, false);
 
@@ -29,7 +29,17 @@ public record PromotionMemory(
     public record Check(Optional<Place> place, boolean onceMore) {}
 
     /** How far a node's WAL goes. */
-    public record Place(Timeline timeline, Lsn position) {}
+    public record Place(Timeline timeline, Lsn position) {
+
+        public static Optional<Place> of(Optional<Timeline> timeline, Optional<Lsn> position) {
+            return timeline.flatMap(known -> position.map(at -> new Place(known, at)));
+        }
+
+        /** The timeline counts first: a former primary may have more bytes than the node that went on without it. */
+        public boolean isAheadOf(Place other) {
+            return timeline.equals(other.timeline) ? position.isAfter(other.position) : other.timeline.isBefore(timeline);
+        }
+    }
 
     PromotionMemory updated(Situation s) {
         if (s.cluster().reachable() && !s.iLead() || s.isInLeadersRole()) {

@@ -18,7 +18,7 @@ public record RaceMemory(
         Optional<Long> noRaceUntil,
         Optional<String> tookFor,
         Optional<Received> received,
-        Optional<NodeName> followed) {
+        Optional<NodeName> followed) implements Memory.Part {
 
     static final RaceMemory NONE =
             new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());

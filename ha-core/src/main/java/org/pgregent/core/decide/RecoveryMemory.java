@@ -12,7 +12,7 @@ import org.pgregent.core.model.Timeline;
  * @param comparing the leader and timeline that a running comparison is about
  * @param verdict what the last comparison found
  */
-public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdict) {
+public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdict) implements Memory.Part {
 
     static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty());
 

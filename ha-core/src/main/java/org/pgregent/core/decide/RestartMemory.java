@@ -10,7 +10,7 @@ import org.pgregent.core.model.RestartPlan;
  * @param underWay the one that is under way
  * @param planned the one that was ordered for a later time
  */
-public record RestartMemory(Optional<Restarting> underWay, Optional<RestartPlan> planned) {
+public record RestartMemory(Optional<Restarting> underWay, Optional<RestartPlan> planned) implements Memory.Part {
 
     static final RestartMemory NONE = new RestartMemory(Optional.empty(), Optional.empty());
 

@@ -1,5 +1,6 @@
 package org.pgregent.core.decide;
 
+import org.pgregent.core.model.SyncView;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
@@ -146,6 +147,11 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return postgres().isPrimary();
     }
 
+    /** Where this node's WAL ends. */
+    public Optional<PromotionMemory.Place> place() {
+        return PromotionMemory.Place.of(postgres().wal().timeline(), postgres().wal().position());
+    }
+
     public boolean paused() {
         return settings.paused();
     }
@@ -199,6 +205,16 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     // --- the others ------------------------------------------------------------------------------------------------
+
+    /** The key sync, if it says which nodes may lead. */
+    public Optional<SyncView> sync() {
+        return cluster.bindingSync(settings);
+    }
+
+    /** Synchronous replication is not active, or this node is in the key sync. */
+    public boolean syncAdmits(NodeName name) {
+        return sync().map(key -> key.isMember(name)).orElse(true);
+    }
 
     public Optional<MemberView> leaderMember() {
         return anotherLeads() ? cluster.leaderMember() : Optional.empty();
@@ -283,6 +299,11 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return order().map(r -> r.value().names(me())).orElse(false);
     }
 
+    /** A person ordered a failover to this node, and accepts the loss of commits that it lacks. */
+    public boolean isForcedToLead() {
+        return order().map(r -> r.value().names(me()) && !r.value().isSwitchover()).orElse(false);
+    }
+
     /** A person named this node, or it took the key in a switchover without a named candidate. */
     public boolean leadsByOrder() {
         return isAskedToLead()
@@ -358,7 +379,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** No sleep may be so long that a lease in hand could not be renewed, or PostgreSQL not be stopped, in time. */
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
-        Duration sleep = shorter(atMost, longestSleep());
+        Duration sleep = shorter(shorter(atMost, longestSleep()), whileStandbysCatchUp(next));
         if (iLead()) {
             long due = next.leader().lastKept().orElse(now.monotonicNanos())
                     + longestSleep().toNanos();
@@ -375,6 +396,13 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 ? next
                 : next.with(next.leader().keptLast(kept));
         return Optional.of(new Decision(action, because, last, sleep, ""));
+    }
+
+    /** No event tells that a standby has connected or caught up. So after each step the loop looks soon, and then less and less often. */
+    private Duration whileStandbysCatchUp(Memory next) {
+        Optional<Long> since = next.sync().primarySince().map(at -> next.sync().changedNanos()).or(next.standby()::copyRunsSince);
+        Duration most = postgres().sync().clientsHeld() ? Duration.ofMillis(500) : settings.loopWait();
+        return since.map(at -> shorter(most, now.since(at).dividedBy(2).plus(SHORTEST_WAIT))).orElseGet(this::longestSleep);
     }
 
     private static Duration longer(Duration a, Duration b) {

@@ -30,7 +30,7 @@ public record StoreMemory(
         Optional<Long> leaderlessSince,
         Optional<NodeName> lastLeader,
         boolean ledWithoutStatus,
-        Optional<IdleClaim> idleClaim) {
+        Optional<IdleClaim> idleClaim) implements Memory.Part {
 
     /** An empty initialize key. */
     public record IdleClaim(String version, long sinceNanos) {}

@@ -14,7 +14,7 @@ import org.pgregent.core.model.TaskView;
  * @param failures for each kind of task how often it failed in a row, and when to try again
  * @param lastEnded the last ended task that is already noted here
  */
-public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) {
+public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) implements Memory.Part {
 
     static final TaskMemory NONE = new TaskMemory(new TreeMap<>(), 0);
 
@@ -70,7 +70,7 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
     private static Duration pauseAfter(TaskKind kind, int times) {
         Duration first = kind == TaskKind.CLONE ? Duration.ofSeconds(5) : Duration.ofSeconds(1);
         Duration pause = first.multipliedBy(1L << Math.min(times - 1, 5));
-        Duration most = Duration.ofSeconds(30);
+        Duration most = Duration.ofSeconds(kind.isOfSynchronousMode() ? 2 : 30);
         return pause.compareTo(most) < 0 ? pause : most;
     }
 }

@@ -123,4 +123,14 @@ public record ClusterView(
     public Optional<Lsn> optime() {
         return status.flatMap(s -> s.value().optime());
     }
+
+    /** The key sync, if it names a leader. */
+    public Optional<SyncView> activeSync() {
+        return sync.map(Versioned::value).filter(key -> key.leader().isPresent());
+    }
+
+    /** The key sync, if elections obey it: synchronous mode is asked for, and active. */
+    public Optional<SyncView> bindingSync(Settings settings) {
+        return settings.sync().isOn() ? activeSync() : Optional.empty();
+    }
 }

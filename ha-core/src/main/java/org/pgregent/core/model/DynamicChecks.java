@@ -1,5 +1,6 @@
 package org.pgregent.core.model;
 
+import java.util.stream.Stream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -17,12 +18,7 @@ final class DynamicChecks {
     /** If one of these keys has an unusable value, the whole new document is refused, because the wish behind it is unknown. */
     private static final List<String> TIMERS = List.of("ttl", "loop_wait", "retry_timeout");
 
-    /** By key, the least value; whatever is written, nothing here uses them yet. */
-    private static final Map<String, Long> UNUSED_NUMBERS = new TreeMap<>(Map.of(
-            "maximum_lag_on_syncnode", -1L,
-            "primary_stop_timeout", 0L,
-            "master_stop_timeout", 0L,
-            "synchronous_node_count", 0L));
+    
 
     private static final List<String> BOOLEANS =
             List.of("pause", "check_timeline", "failsafe_mode", "synchronous_mode_strict");
@@ -61,14 +57,7 @@ final class DynamicChecks {
 
     static List<String> warnings(DynamicConfig config) {
         List<String> warnings = new ArrayList<>();
-        UNUSED_NUMBERS.forEach((key, least) -> {
-            Object value = config.document().get(key);
-            if (value != null
-                    && Conversions.integer(value, "").filter(n -> n >= least).isEmpty()) {
-                warnings.add(
-                        key + " is '" + value + "', not a whole number of at least " + least + "; it is not used.");
-            }
-        });
+        
         booleans(config.document(), "", BOOLEANS, warnings);
         booleans(config.section("postgresql"), "postgresql.", POSTGRESQL_BOOLEANS, warnings);
         Object mode = config.document().get("synchronous_mode");
@@ -127,20 +116,17 @@ final class DynamicChecks {
         }
     }
 
+    static boolean isStandbyCluster(DynamicConfig config) {
+        Map<String, Object> standby = config.section("standby_cluster");
+        return Stream.of("host", "port", "restore_command")
+                .map(standby::get)
+                .anyMatch(value -> value != null && !value.toString().isEmpty());
+    }
+
     /** Keys whose meaning cannot be honoured yet and must not be passed over. */
     static List<String> unsupported(DynamicConfig config) {
         List<String> found = new ArrayList<>();
-        Object sync = config.document().get("synchronous_mode");
-        if (sync != null
-                && (Conversions.bool(sync).orElse(false)
-                        || sync.toString().toLowerCase(Locale.ROOT).equals("quorum"))) {
-            found.add("synchronous_mode");
-        }
-        Map<String, Object> standby = config.section("standby_cluster");
-        if (List.of("host", "port", "restore_command").stream()
-                .anyMatch(k ->
-                        standby.get(k) != null && !standby.get(k).toString().isEmpty())) {
-            found.add("standby_cluster");
+        if (isStandbyCluster(config)) { found.add("standby_cluster");
         }
         found.addAll(PermanentSlots.of(config).unsupported());
         return found;

@@ -55,6 +55,10 @@ public record NodeView(
         orders = List.copyOf(orders);
     }
 
+    public NodeView with(Tags otherTags, PostgresView otherPostgres) {
+        return new NodeView(name, otherTags, bootstrap, otherPostgres, lease, guard, task, peers, promotionAsked, claim, shutdownRequested, orders, membership);
+    }
+
     public Optional<TaskView> runningTask() {
         return task.filter(TaskView::isRunning);
     }

@@ -39,6 +39,7 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
      * @param writable it is a primary, not in recovery
      * @param position the most it has received or replayed
      * @param down its agent says that its PostgreSQL does not run
+     * @param abstains it may have confirmed commits beyond its position, so it gives no vote
      */
     public record PeerAnswer(
             NodeName name,
@@ -48,15 +49,15 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
             Optional<Timeline> timeline,
             Tags tags,
             boolean watchdogFailed,
-            boolean down) {
+            boolean down, boolean abstains) {
 
         public static PeerAnswer unreachable(NodeName name) {
-            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, false);
+            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, false, false);
         }
 
         /** Its agent answers, and says that no PostgreSQL runs there. */
         public static PeerAnswer down(NodeName name) {
-            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, true);
+            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, true, false);
         }
     }
 }

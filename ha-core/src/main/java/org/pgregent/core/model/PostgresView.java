@@ -27,6 +27,7 @@ import java.util.OptionalInt;
  * @param configuration fingerprint of the settings last applied, empty if none were since this agent started
  * @param postmasterStart when the postmaster started, as PostgreSQL tells it
  * @param serverVersion such as 150018
+ * @param sync the state of synchronous replication
  * @param trouble one sentence on what could not be seen and why
  */
 public record PostgresView(
@@ -45,7 +46,7 @@ public record PostgresView(
         Map<String, PendingRestart> pendingRestart,
         Optional<String> configuration,
         Optional<Instant> postmasterStart,
-        OptionalInt serverVersion,
+        OptionalInt serverVersion, SyncState sync,
         Optional<String> trouble) {
 
     /** What the data folder is good for. */
@@ -268,7 +269,7 @@ public record PostgresView(
                 Map.of(),
                 Optional.empty(),
                 Optional.empty(),
-                OptionalInt.empty(),
+                OptionalInt.empty(), SyncState.NONE,
                 Optional.empty());
     }
 

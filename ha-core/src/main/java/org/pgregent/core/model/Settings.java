@@ -38,7 +38,7 @@ public record Settings(
         PermanentSlots permanentSlots,
         List<Map<?, ?>> ignoreSlots,
         Duration primaryRaceBackoff,
-        List<String> unsupported,
+        SyncSettings sync, List<String> unsupported,
         PostgresSettings postgres,
         List<String> warnings) {
 
@@ -58,6 +58,16 @@ public record Settings(
         ignoreSlots = List.copyOf(ignoreSlots);
         unsupported = List.copyOf(unsupported);
         warnings = List.copyOf(warnings);
+    }
+
+    /** PostgreSQL's settings in this cluster. After synchronous_mode is switched off, commits wait until the key sync is deleted. */
+    public PostgresSettings postgresIn(ClusterView cluster) {
+        Optional<SyncView> key = cluster.activeSync();
+        if (!sync.isOn() && key.isEmpty()) {
+            return postgres;
+        }
+        StandbyNames names = key.orElseGet(() -> SyncView.of(Map.of())).leastNames(sync);
+        return postgres.with(new PostgresSettings.Synchronous(names, false, sync.strict()));
     }
 
     /** Whether an entry of ignore_slots matches this slot: every property that the entry gives must be that of the slot. */
@@ -137,9 +147,20 @@ public record Settings(
                     PermanentSlots.of(config),
                     ignoreSlots(),
                     Duration.ofSeconds(within("primary_race_backoff", 0, 0, MOST_SECONDS)),
-                    DynamicChecks.unsupported(config),
+                    sync(), DynamicChecks.unsupported(config),
                     postgres(),
                     warnings);
+        }
+
+        private SyncSettings sync() {
+            String stopTimeout = document.containsKey("primary_stop_timeout") ? "primary_stop_timeout" : "master_stop_timeout";
+            return new SyncSettings(
+                    // A standby cluster has no commits of its own.
+                    DynamicChecks.isStandbyCluster(config) ? SyncSettings.Mode.OFF : SyncSettings.Mode.of(config),
+                    bool(document, "synchronous_mode_strict", false),
+                    (int) within("synchronous_node_count", 1, 0, Integer.MAX_VALUE),
+                    within("maximum_lag_on_syncnode", -1, -1, Long.MAX_VALUE),
+                    Optional.of(Duration.ofSeconds(within(stopTimeout, 0, 0, MOST_SECONDS))));
         }
 
         private Duration memberSlotsTtl() {

@@ -27,6 +27,23 @@ public record Tags(Map<String, Object> all) {
                 : number("failover_priority").map(p -> Math.max(0, p)).orElse(1L);
     }
 
+    /** Given both, the boolean wins over the priority. */
+    public boolean noSync() {
+        return bool("nosync").orElseGet(() -> syncPriority() <= 0);
+    }
+
+    public long syncPriority() {
+        return number("sync_priority").orElse(1L);
+    }
+
+    /** As a node publishes them while it cannot be a synchronous standby. */
+    public Tags withNoSync() {
+        Map<String, Object> more = new LinkedHashMap<>(all);
+        more.put("nosync", true);
+        more.put("sync_priority", 0);
+        return new Tags(more);
+    }
+
     public boolean noLoadBalance() {
         return bool("noloadbalance").orElse(false);
     }

@@ -9,6 +9,11 @@ public enum TaskKind {
     RESTART_REPLICA("restart"),
     FOLLOW("changing primary_conninfo"),
     APPLY_CONFIGURATION("applying the configuration"),
+    SET_STANDBY_NAMES("setting synchronous_standby_names"),
+    AWAIT_STANDBY_NAMES("waiting until all processes use synchronous_standby_names"),
+    ADMIT_CLIENTS("admitting clients"),
+    END_SENDERS("ending replication connections"),
+    NOTE_CAUGHT_UP("noting that the copy has caught up"),
     STOP("stopping PostgreSQL"),
     /** A command of the users' may forbid the promotion that comes next. */
     PRE_PROMOTE("promote"),
@@ -49,7 +54,12 @@ public enum TaskKind {
     /** Passes beside a PostgreSQL that goes on as it is. */
     public boolean leavesItRunning() {
         return switch (this) {
-            case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
+            case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true; default -> isOfSynchronousMode(); }; }
+
+    /** Commits may wait for such a task. */
+    public boolean isOfSynchronousMode() {
+        return switch (this) {
+            case SET_STANDBY_NAMES, AWAIT_STANDBY_NAMES, ADMIT_CLIENTS, END_SENDERS, NOTE_CAUGHT_UP -> true;
             default -> false;
         };
     }

@@ -1,5 +1,7 @@
 package org.pgregent.core.port;
 
+import java.util.List;
+import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.PostgresSettings;
@@ -133,6 +135,22 @@ public interface Postgres {
      * afterwards.
      */
     void applyConfiguration(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
+
+    /**
+     * Returns when no process acknowledges commits by other names than these. That is later than {@code SHOW} says.
+     *
+     * @param wereEmpty then the checkpointer has to read them, too, because it tells the sessions that they must wait
+     */
+    void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException;
+
+    /** Ends the refusal of new sessions with which a primary begins in strict mode. */
+    void admitClients(Duration timeout) throws PostgresException, InterruptedException;
+
+    /** Terminates these processes if they still are WAL senders. */
+    void endSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException;
+
+    /** Removes the mark that {@link #cloneFrom} leaves on the disk; see {@link org.pgregent.core.model.SyncState#freshCopy}. */
+    void noteCaughtUp() throws PostgresException;
 
     /** Drops slots, then creates and advances physical ones. What cannot be done now is left for the next time. */
     void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException;

@@ -1,5 +1,6 @@
 package org.pgregent.core.race;
 
+import org.pgregent.core.model.NodeName;
 import java.util.Optional;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -13,14 +14,15 @@ import org.pgregent.core.model.Timeline;
  *
  * @param answers its agent answers and tells a position; a record in the store counts as an answer
  * @param guarded a guard can stop its PostgreSQL
+ * @param freshCopy its data was copied anew and has not caught up; only the node itself knows that
  */
 public record Candidate(
-        boolean answers, boolean guarded, Tags tags, Optional<Timeline> timeline, Optional<Lsn> position) {
+        NodeName name, boolean answers, boolean guarded, boolean freshCopy, Tags tags, Optional<Timeline> timeline, Optional<Lsn> position) {
 
     public static Candidate of(NodeView node) {
         return new Candidate(
-                true,
-                node.guard().alive(),
+                node.name(), true,
+                node.guard().alive(), node.postgres().sync().freshCopy(),
                 node.tags(),
                 node.postgres().wal().timeline(),
                 node.postgres().wal().position());
@@ -28,10 +30,10 @@ public record Candidate(
 
     public static Candidate of(PeerAnswer answer) {
         return new Candidate(
-                answer.reachable(), !answer.watchdogFailed(), answer.tags(), answer.timeline(), answer.position());
+                answer.name(), answer.reachable(), !answer.watchdogFailed(), false, answer.tags(), answer.timeline(), answer.position());
     }
 
     public static Candidate of(MemberView member) {
-        return new Candidate(true, true, member.tags(), member.timeline(), member.position());
+        return new Candidate(member.name(), true, true, false, member.tags(), member.timeline(), member.position());
     }
 }

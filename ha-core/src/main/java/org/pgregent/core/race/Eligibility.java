@@ -1,5 +1,6 @@
 package org.pgregent.core.race;
 
+import org.pgregent.core.model.SyncView;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
@@ -9,8 +10,7 @@ import org.pgregent.core.race.Objection.Clause;
 
 /**
  * Why one node, taken by itself, may not lead. An election, an order by hand, a hand-over, the second look before a promotion, the REST
- * interface and {@code regentctl explain} ask here; {@link Race} then compares the nodes that may. Example of a new clause: with synchronous
- * replication only members of the key sync may lead. It would stand beside {@link #misplaced}, which knows the cluster.
+ * interface and {@code regentctl explain} ask here; {@link Race} then compares the nodes that may. 
  */
 public final class Eligibility {
 
@@ -19,7 +19,7 @@ public final class Eligibility {
     /** All clauses. */
     public static Optional<Objection> objection(Candidate candidate, ClusterView cluster, Settings settings) {
         return unavailable(candidate)
-                .or(() -> misplaced(candidate, cluster))
+                .or(() -> asynchronous(candidate, cluster, settings)).or(() -> misplaced(candidate, cluster, settings))
                 .or(() -> lagging(candidate, cluster, settings));
     }
 
@@ -36,8 +36,23 @@ public final class Eligibility {
                 : objection(Clause.NO_GUARD, "I have no guard", "not watchdog capable");
     }
 
+    /** In quorum mode a node outside of the key sync may lead with one more vote; {@link Votes} counts them. */
+    public static Optional<Objection> asynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
+        Optional<SyncView> sync = cluster.bindingSync(settings);
+        if (sync.isPresent() && !settings.sync().isQuorum() && !sync.get().isMember(candidate.name())) {
+            return objection(Clause.NOT_SYNCHRONOUS, "I am not a synchronous standby" + Votes.remedy(sync.get()), "not a synchronous standby");
+        }
+        return sync.filter(key -> candidate.freshCopy())
+                .flatMap(key -> objection(Clause.FRESH_COPY, "my data was copied anew and has not caught up with a leader" + Votes.remedy(key), "a fresh copy"));
+    }
+
+    /** The key sync proves more than lag and timeline can: WAL that such a node lacks after an election was never acknowledged. */
+    private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
+        return cluster.bindingSync(settings).filter(sync -> sync.isMember(candidate.name())).isPresent();
+    }
+
     /** A node that does not know where it is, or that missed the last switch of timelines, never leads: not by order either. */
-    public static Optional<Objection> misplaced(Candidate candidate, ClusterView cluster) {
+    public static Optional<Objection> misplaced(Candidate candidate, ClusterView cluster, Settings settings) {
         if (candidate.position().isEmpty()) {
             return objection(Clause.NO_POSITION, "my wal position is not known", "at an unknown position");
         }
@@ -47,7 +62,7 @@ public final class Eligibility {
         Timeline own = candidate.timeline().get();
         // Promoted here, it would begin a timeline that exists already, with other contents.
         return cluster.timeline()
-                .filter(own::isBefore)
+                .filter(last -> own.isBefore(last) && !isSynchronous(candidate, cluster, settings))
                 .flatMap(last -> objection(
                         Clause.OLD_TIMELINE,
                         ("My timeline %s is behind last known cluster timeline %s; if no node that has it will ever come back,"
@@ -60,7 +75,7 @@ public final class Eligibility {
     public static Optional<Objection> lagging(Candidate candidate, ClusterView cluster, Settings settings) {
         long lag = lag(candidate, cluster);
         long most = settings.maximumLagOnFailover();
-        return lag <= most
+        return lag <= most || isSynchronous(candidate, cluster, settings)
                 ? Optional.empty()
                 : objection(
                         Clause.LAGGING,

@@ -16,6 +16,10 @@ public record Objection(Clause clause, String byItself, String ofMember) {
         NOT_ALLOWED,
         /** No guard could stop its PostgreSQL if its agent died. */
         NO_GUARD,
+        /** Synchronous mode: it is not in the key sync, so it may lack acknowledged commits. */
+        NOT_SYNCHRONOUS,
+        /** Synchronous mode: its data was copied anew, and may lack commits that it had confirmed. */
+        FRESH_COPY,
         /** It cannot tell how far its WAL goes. */
         NO_POSITION,
         /** It cannot tell its timeline. */

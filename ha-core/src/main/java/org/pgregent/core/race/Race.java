@@ -34,18 +34,34 @@ public final class Race {
                 () -> wait(FormerPrimary.stillSendsWal(s), SOON),
                 () -> unanswered(s, leaderlessSince(s), Duration.ofMillis(200)),
                 () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)),
-                () -> lostTo(better(s, name -> false)));
+                () -> lostTo(better(s, name -> false)), () -> lostTo(Votes.lacking(s)));
     }
 
     /** No node leads, and a person ordered a switchover or failover. Every node asks this, also the candidate that the order names. */
     public static Verdict byOrder(Situation s) {
         return first(
-                () -> lost(Eligibility.misplaced(me(s), s.cluster())),
+                () -> lost(Eligibility.misplaced(me(s), s.cluster(), s.settings())),
                 () -> wait(FormerPrimary.isForgottenByTheStore(s), SOON),
                 () -> wait(FormerPrimary.mayReturnAfterAnOutage(s), SOON),
                 () -> unanswered(s, leaderlessSince(s), Duration.ofMillis(100)),
                 () -> lostTo(FormerPrimary.isAlive(s)),
-                () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)));
+                () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)),
+                () -> s.isForcedToLead() ? Optional.empty() : mayLackCommits(s));
+    }
+
+    /**
+     * This node has the leader key and is about to put its name into the key sync. Votes count only if they were given since it has the
+     * leader key: before that, another primary may have acknowledged more.
+     */
+    public static Verdict beforeClaim(Situation s) {
+        long since = s.memory().sync().leadsSince().orElseThrow();
+        return first(
+                () -> Votes.needed(s) > 0 ? unanswered(s, since, Duration.ofMillis(100)) : Optional.empty(),
+                () -> mayLackCommits(s));
+    }
+
+    private static Optional<Verdict> mayLackCommits(Situation s) {
+        return lost(Eligibility.asynchronous(me(s), s.cluster(), s.settings())).or(() -> lostTo(Votes.lacking(s)));
     }
 
     /**
@@ -63,7 +79,7 @@ public final class Race {
 
     /** The same for a node that a person named: others may have more WAL than it. */
     public static Verdict againByOrder(Situation s) {
-        Optional<Verdict> misplaced = lost(Eligibility.misplaced(me(s), s.cluster()));
+        Optional<Verdict> misplaced = lost(Eligibility.misplaced(me(s), s.cluster(), s.settings()));
         return misplaced.orElseGet(() -> noPrimary(s));
     }
 
@@ -139,12 +155,21 @@ public final class Race {
                 .findFirst();
     }
 
+    /**
+     * Whether this node stands back if that member is ahead. In synchronous mode only for voters. The leader in the key sync stands back
+     * for none: it needs no votes, and the other one may never get them.
+     */
+    public static boolean isRival(Situation s, PeerAnswer peer) {
+        return Eligibility.unavailable(Candidate.of(peer)).isEmpty()
+                && s.sync().map(sync -> sync.isVoter(peer.name()) && !peer.abstains() && !sync.isLeader(s.me())).orElse(true);
+    }
+
     /** Why this member should rather lead than this node, if it should. */
     public static Optional<String> better(Situation s, PeerAnswer peer) {
         if (peer.reachable() && peer.writable()) {
             return Optional.of("Primary (%s) is still alive".formatted(peer.name()));
         }
-        if (Eligibility.unavailable(Candidate.of(peer)).isPresent()) {
+        if (!isRival(s, peer)) {
             return Optional.empty();
         }
         Timeline mine = s.postgres().wal().timeline().orElseThrow();

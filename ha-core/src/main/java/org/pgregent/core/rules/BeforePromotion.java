@@ -46,7 +46,7 @@ final class BeforePromotion {
     }
 
     /** Empty if the race is won, still. */
-    private static Optional<Decision> unless(Situation s, Verdict verdict) {
+    static Optional<Decision> unless(Situation s, Verdict verdict) {
         if (verdict instanceof Verdict.Ask ask) {
             return s.then(
                     new Action.AskPeers(ask.members()),
@@ -65,26 +65,15 @@ final class BeforePromotion {
         return s.memory()
                 .promotion()
                 .check()
-                .orElseGet(() -> new PromotionMemory.Check(s.isAskedToLead() ? Optional.empty() : place(s), false));
+                .orElseGet(() -> new PromotionMemory.Check(s.isAskedToLead() ? Optional.empty() : s.place(), false));
     }
 
-    private static Optional<PromotionMemory.Place> place(Situation s) {
-        return s.postgres().wal().timeline().flatMap(timeline -> s.postgres()
-                .wal()
-                .position()
-                .map(position -> new PromotionMemory.Place(timeline, position)));
-    }
+    
 
     /** A member that did not answer during the race may be back by now. */
     private static Optional<String> ahead(Situation s, PromotionMemory.Place mine) {
         return s.node().peers().answers().stream()
-                .filter(a -> Eligibility.unavailable(Candidate.of(a)).isEmpty())
-                .filter(a -> a.timeline().map(mine.timeline()::isBefore).orElse(false)
-                        || a.timeline().equals(Optional.of(mine.timeline()))
-                                && a.position()
-                                        .map(theirs -> theirs.isAfter(mine.position()))
-                                        .orElse(false))
-                .findFirst()
+                .filter(a -> Race.isRival(s, a)).filter(a -> PromotionMemory.Place.of(a.timeline(), a.position()).filter(theirs -> theirs.isAheadOf(mine)).isPresent()).findFirst()
                 .map(a -> "%s is further than I was before the restart".formatted(a.name()));
     }
 

@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.SyncView;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -59,6 +60,11 @@ final class Handover {
         }
         if (!fresh(s) || !Successor.haveAnswered(s, candidates)) {
             return ask(s, request, candidates, s.memory());
+        }
+        int quorum = s.sync().map(SyncView::quorum).orElse(0);
+        long fit = candidates.stream().filter(name -> Successor.unfit(s, Successor.answer(s, name)).isEmpty()).count();
+        if (request.candidate().isEmpty() && quorum > 0 && fit <= quorum) {
+            return clear(s, notPossible(request, "Quorum requirement %d can not be reached".formatted(quorum)));
         }
         List<String> unfit = new ArrayList<>();
         for (NodeName candidate : candidates) {
@@ -204,7 +210,7 @@ final class Handover {
         }
         Optional<Control> end = Successor.end(s, handover);
         if (end.isEmpty()) {
-            return stopping ? Optional.empty() : takeBack(s, "PostgreSQL did not end cleanly");
+            return stopping ? Optional.empty() : Successor.afterStopTimeout(s).or(() -> takeBack(s, "PostgreSQL did not end cleanly"));
         }
         Optional<FailoverRequest> request = s.order()
                 .filter(r -> r.version().equals(handover.get().version()))

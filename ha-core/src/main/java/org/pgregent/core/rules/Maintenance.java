@@ -25,7 +25,7 @@ final class Maintenance {
     static Optional<Decision> configuration(Situation s) {
         boolean applied = s.postgres()
                 .configuration()
-                .map(c -> c.equals(s.settings().postgres().fingerprint()))
+                .map(c -> c.equals(s.settings().postgresIn(s.cluster()).fingerprint()))
                 .orElse(false);
         return applied
                         || isInAnUnsupportedMode(s)
@@ -38,7 +38,7 @@ final class Maintenance {
                         "the dynamic configuration changed: applying it" + s.lastFailure(TaskKind.APPLY_CONFIGURATION));
     }
 
-    /** What a Patroni set up on this primary, such as synchronous replication, stays as it is, because others rely on it. */
+    /** What a Patroni set up on this primary, such as its logical slots, stays as it is, because others rely on it. */
     private static boolean isInAnUnsupportedMode(Situation s) {
         return s.postgres().isPrimary()
                 && !s.settings().unsupported().isEmpty()

@@ -37,7 +37,7 @@ final class RestartAsLeader {
         Duration down =
                 s.now().since(s.memory().leader().brokenSince().orElse(s.now().monotonicNanos()));
         Duration limit = s.settings().primaryStartTimeout();
-        boolean othersThere = s.cluster().members().size() > 1;
+        boolean othersThere = s.cluster().members().size() > 1 && s.sync().map(sync -> !sync.voters().isEmpty()).orElse(true);
         if (s.postgres().process() == Process.STARTING) {
             return leaderStarting(s, limit.minus(down));
         }
@@ -93,7 +93,7 @@ final class RestartAsLeader {
                 .anyMatch(m -> !m.name().equals(s.me())
                         && m.isRunning()
                         && m.position().isPresent()
-                        && !m.tags().noFailover());
+                        && !m.tags().noFailover() && s.syncAdmits(m.name()));
     }
 
     /**
@@ -171,7 +171,7 @@ final class RestartAsLeader {
     private static boolean someoneMayTakeOver(Situation s) {
         return s.cluster().members().stream()
                 .anyMatch(m ->
-                        !m.name().equals(s.me()) && m.isRunning() && !m.tags().noFailover());
+                        !m.name().equals(s.me()) && m.isRunning() && !m.tags().noFailover() && s.syncAdmits(m.name()));
     }
 
     private static String leftBecause(Situation s, TaskKind failed) {

@@ -168,6 +168,10 @@ final class Restarts {
     }
 
     private static Optional<Decision> stop(Situation s, Restarting restart) {
+        Optional<Decision> needed = SyncStandby.awaitRelease(s, s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())));
+        if (needed.isPresent()) {
+            return needed;
+        }
         // An earlier failed start does not count as the end of this restart.
         Memory next = s.memory()
                 .withoutFailure(TaskKind.START_PRIMARY, TaskKind.START_REPLICA)
@@ -192,7 +196,7 @@ final class Restarts {
         }
         Optional<TaskView> own = s.node()
                 .task()
-                .filter(t -> restart.get().stopping() ? t.kind().restarts() : t.kind() == TaskKind.CHECKPOINT);
+                .filter(t -> restart.get().stopping() ? t.kind().restarts() : t.kind() == TaskKind.CHECKPOINT || t.kind().isOfSynchronousMode());
         if (own.map(TaskView::isRunning).orElse(false)) {
             return Optional.empty();
         }

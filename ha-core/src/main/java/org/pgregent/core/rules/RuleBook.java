@@ -61,6 +61,13 @@ public final class RuleBook {
                             Shutdown::requested),
                     rule("the leader key is released once another member has all WAL", Handover::stopped)),
             chapter(
+                    "Synchronous replication, while PostgreSQL runs and no task does but a checkpoint",
+                    SyncLeader::isFree,
+                    rule("the mode was switched off: the leader deletes the key sync", SyncLeader::switchOff),
+                    rule("the primary keeps the key sync and synchronous_standby_names in step", SyncLeader::manage),
+                    rule("strict mode: clients are admitted when a standby has all WAL", SyncLeader::admitClients),
+                    rule("a fresh copy may race and vote when it has caught up", SyncStandby::catchUp)),
+            chapter(
                     "Long work is begun, watched and called off",
                     always -> true,
                     rule("a failed bootstrap is undone", Bootstrap::undo),
@@ -134,7 +141,8 @@ public final class RuleBook {
                     rule("a changed configuration is applied", Maintenance::configuration),
                     rule("replication slots are created, moved and dropped", Maintenance::slots),
                     rule("a scheduled switchover is waited for", Handover::awaiting),
-                    rule("nothing to do", Maintenance::nothing)));
+                    rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby),
+rule("nothing to do", Maintenance::nothing)));
 
     /** All of them, each with its chapter's condition. */
     public static final List<Rule> RULES =

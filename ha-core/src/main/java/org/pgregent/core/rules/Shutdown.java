@@ -42,7 +42,7 @@ final class Shutdown {
         }
         boolean stopping = s.node().isRunning(TaskKind.STOP);
         if (!stopping && (!s.postgres().isStopped() || s.busy())) {
-            return stop(s);
+            return SyncStandby.awaitRelease(s, s.memory()).or(() -> stop(s));
         }
         Optional<Decision> handOver = s.iLead() ? handOver(s, stopping) : Optional.empty();
         if (handOver.isPresent()) {
@@ -139,7 +139,7 @@ final class Shutdown {
         }
         Optional<Control> end = Successor.end(s, s.memory().handover().progress());
         if (end.isEmpty()) {
-            return stopping ? Optional.empty() : keepTheKey(s, Optional.empty(), "PostgreSQL did not end cleanly");
+            return stopping ? Optional.empty() : Successor.afterStopTimeout(s).or(() -> keepTheKey(s, Optional.empty(), "PostgreSQL did not end cleanly"));
         }
         Optional<HandoverMemory.Progress> confirming =
                 s.memory().handover().progress().filter(h -> h.phase() == Phase.CONFIRM);

@@ -1,5 +1,7 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -38,14 +40,14 @@ final class Successor {
 
     private Successor() {}
 
-    /** Members that may lead: the one named, or all others. */
+    /** Members that may lead: the one named, or all others. Only a failover by hand goes to a node outside of the key sync. */
     static List<NodeName> candidates(Situation s, FailoverRequest request) {
         return s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me())
                         && m.apiUrl().isPresent()
                         && !m.tags().noFailover())
                 .map(MemberView::name)
-                .filter(name -> request.candidate().isEmpty() || request.names(name))
+                .filter(name -> request.candidate().isEmpty() || request.names(name)).filter(name -> s.syncAdmits(name) || request.names(name) && !request.isSwitchover())
                 .toList();
     }
 
@@ -128,6 +130,14 @@ final class Successor {
                         HandoverMemory.Progress::position)
                 .map(before -> !before.isAfter(c.checkpoint()))
                 .orElse(true));
+    }
+
+    /** PostgreSQL was ended by primary_stop_timeout. Its last WAL is not needed: the key sync tells who has all acknowledged commits. */
+    static Optional<Decision> afterStopTimeout(Situation s) {
+        boolean covered = s.settings().sync().stopTimeout().isPresent() && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
+        return covered
+                ? s.then(new Action.ReleaseLeadership(Optional.empty()), "PostgreSQL did not end cleanly within primary_stop_timeout: releasing the leader key for a synchronous standby")
+                : Optional.empty();
     }
 
     /** The first of them that has all WAL. */

@@ -1,5 +1,6 @@
 package org.pgregent.core.agent;
 
+import org.pgregent.core.model.ClusterView;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.lang.reflect.Proxy;
@@ -60,7 +61,7 @@ class PostgresWorkTest {
         work.start(
                 new Action.Clone(Optional.empty(), "from leader 'n2'"),
                 Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL),
-                () -> null);
+                ClusterView.UNKNOWN, () -> null);
 
         assertThat(runner.view().orElseThrow().failure())
                 .contains("failed to bootstrap from leader 'n2': the disk is full");
@@ -108,7 +109,7 @@ class PostgresWorkTest {
                         new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), 1),
                         Settings.from(
                                 new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL),
-                        () -> null);
+                        ClusterView.UNKNOWN, () -> null);
         return runner;
     }
 }

@@ -1,5 +1,6 @@
 package org.pgregent.core.decide;
 
+import org.pgregent.core.model.SyncState;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
@@ -139,7 +140,7 @@ class CallbackStateTest {
                         stopped.pendingRestart(),
                         stopped.configuration(),
                         stopped.postmasterStart(),
-                        stopped.serverVersion(),
+                        stopped.serverVersion(), SyncState.NONE,
                         stopped.trouble());
     }
 }

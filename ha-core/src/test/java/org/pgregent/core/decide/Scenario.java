@@ -65,6 +65,8 @@ import org.pgregent.core.model.Versioned;
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80 handedOver=1s tookIt
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
  * </pre>
+ *
+ * <p>The words of synchronous replication are in {@link SyncWords}.
  */
 final class Scenario {
 
@@ -81,7 +83,7 @@ final class Scenario {
     private Words peers = new Words("");
 
     /** The words of a line: {@code name=value}, or bare. */
-    private static final class Words {
+    static final class Words {
         private final Map<String, String> words = new LinkedHashMap<>();
 
         Words(String line) {
@@ -219,8 +221,7 @@ final class Scenario {
                 cluster.get("leader").map(Scenario::leader),
                 withOwnRecord(),
                 status(),
-                cluster.get("failover").map(Scenario::failover),
-                Optional.empty(),
+                cluster.get("failover").map(Scenario::failover), cluster.get("sync").map(SyncWords::key),
                 Optional.empty(),
                 cluster.get("history").map(Scenario::history));
         return cluster.has("away") ? view.unreachable("the store does not answer") : view;
@@ -413,7 +414,7 @@ final class Scenario {
                         ? Optional.empty()
                         : Optional.of(settings.postgres().fingerprint()),
                 node.get("started").map(Scenario::wall),
-                OptionalInt.of(150018),
+                OptionalInt.of(150018), SyncWords.state(node, primary ? streamingMembers() : List.of()),
                 Optional.empty());
     }
 
@@ -512,9 +513,7 @@ final class Scenario {
                         text.equals("primary"),
                         text.equals("primary") ? Optional.empty() : Optional.of(new Lsn(Long.parseLong(parts[0]))),
                         parts.length > 1 ? Optional.of(new Timeline(Long.parseLong(parts[1]))) : Optional.empty(),
-                        parts.length > 2 ? new Tags(tags(parts[2])) : Tags.NONE,
-                        false,
-                        false));
+                        parts.length > 2 ? new Tags(tags(parts[2])) : Tags.NONE, false, false, text.endsWith("/abstains")));
             }
         });
         return new PeerAnswers(peers.time("asked").map(d -> NOW - d.toNanos()), peers.has("pending"), answers);
@@ -538,7 +537,7 @@ final class Scenario {
                 promotionMemory(),
                 handoverMemory(),
                 new RecoveryMemory(Optional.empty(), verdict()),
-                restartMemory(),
+                restartMemory(), SyncWords.leader(memory, node), SyncWords.standby(memory),
                 new TaskMemory(failures(), 0));
     }
 

@@ -35,6 +35,11 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String NOTHING_IS_THROWN = "nothing-unexpected-is-thrown";
     static final String LOSS_IS_BOUNDED = "a-failover-loses-no-more-than-is-allowed";
 
+    static final String SYNC_KEPT = "no-synchronous-commit-is-lost";
+    static final String SYNC_COVERS = "every-election-would-find-every-commit";
+    static final String SYNC_ELECTS = "enough-members-of-sync-elect-a-leader";
+    static final String STRICT_ON_TWO = "strict-mode-shows-only-what-two-nodes-have";
+
     static List<Invariant> all() {
         return List.of(
                 new Invariant(ONE_PRIMARY, Invariant::twoPrimaries),

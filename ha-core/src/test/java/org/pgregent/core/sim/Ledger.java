@@ -92,10 +92,16 @@ final class Ledger {
     }
 
     private void acknowledge(SimNode node, PgServer pg) {
+        Point upTo = new Point(pg.wal.branch(), pg.sync.acknowledged());
+        boolean news = upTo.lsn() > upTo.branch().start() + PgServer.RECORD_BYTES && lastAcknowledged().filter(upTo::isPrefixOf).isEmpty();
+        if (!news) {
+            return;
+        }
+        cluster.promise().told(node, upTo);
         long timeline = pg.wal.branch().timeline();
         checkTimeline(node, timeline);
         timelineMax = timeline;
-        losses.acknowledged(pg.wal);
+        losses.acknowledged(upTo);
         acknowledged++;
     }
 
@@ -139,7 +145,7 @@ final class Ledger {
                     Invariant.ONE_CLUSTER,
                     node.name() + " " + how + " with system id " + pg.systemId + ", the cluster's is " + clusterId);
         }
-        losses.becamePrimary(node);
+        cluster.promise().becamePrimary(node); losses.becamePrimary(node);
         acknowledgeFirst(node, pg);
     }
 
@@ -204,7 +210,7 @@ final class Ledger {
         timelineMax = 0;
         timelineMaxNanos = 0;
         claimant = Optional.empty();
-        cluster.orders().storeWiped();
+        cluster.orders().storeWiped(); cluster.promise().forget();
     }
 
     void postmasterEnded(SimNode node) {
@@ -300,7 +306,7 @@ final class Ledger {
                         timelineRecorded, Long.parseLong(text.substring(last + 1, text.indexOf(',', last))) + 1);
             }
         }
-        if (write.key().equals("failover")) {
+        if (write.key().equals("sync")) { cluster.promise().written(write.value()); } if (write.key().equals("failover")) {
             cluster.orders().changed();
         }
         if (write.key().equals("leader")) {
@@ -370,6 +376,8 @@ final class Ledger {
         if (!hadLeader
                 || pg.wal == null
                 || !pg.isReplica()
+// There the acknowledged commits count, not the longest WAL.
+|| cluster.promise().isActive()
                 || cluster.operator().wasPausedLately()
                 // After the store lost its data, members that have not registered again cannot be asked.
                 || cluster.faults().wipedLately()

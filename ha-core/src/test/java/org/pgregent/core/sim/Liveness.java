@@ -13,7 +13,7 @@ final class Liveness {
     static final List<String> REASONS = List.of(
             "is behind last known cluster timeline",
             "exceeds maximum replication lag",
-            "not allowed to promote",
+            "not allowed to promote", "may lack acknowledged commits",
             "both began timeline",
             "belongs to a different cluster",
             "cannot be honoured by this version");
@@ -67,6 +67,9 @@ final class Liveness {
         }
         if (now - primaryAt <= PLANNED || now - disturbedAt <= allowed()) {
             return;
+        }
+        if (cluster.promise().canElect(living) && living.stream().noneMatch(node -> node.says("cannot be honoured"))) {
+            cluster.violated(Invariant.SYNC_ELECTS, "there is no primary: " + living.stream().map(node -> node.name() + ": " + node.said()).toList());
         }
         living.stream()
                 .filter(node -> REASONS.stream().noneMatch(node::says))

@@ -86,9 +86,9 @@ final class Mistakes {
 
     /** Sets a mode that this version refuses; the operator removes it later. */
     void askForLaterMode(long until) {
-        if (cluster.ledger().hadLeader() && cluster.operator().synchronousMode(true)) {
+        if (cluster.ledger().hadLeader() && cluster.operator().laterMode(true)) {
             cluster.liveness().disturbedUntil(until);
-            cluster.scheduler().at(until, cluster.operator()::endsSynchronousMode);
+            cluster.scheduler().at(until, cluster.operator()::endsLaterMode);
         }
     }
 

@@ -200,7 +200,7 @@ final class Mutants {
                                         Optional.empty(),
                                         a.tags(),
                                         false,
-                                        a.down()))),
+                                        a.down(), a.abstains()))),
                 Mutant.world(
                         "seen-stopped-too-early",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,

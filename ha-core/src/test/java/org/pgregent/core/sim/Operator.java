@@ -21,7 +21,7 @@ final class Operator {
     private boolean paused;
     private long changedAt = -1000 * SECOND;
     private long longestTtl;
-    private boolean wantsSynchronousMode;
+    private boolean wantsLaterMode;
 
     Operator(SimCluster cluster) {
         this.cluster = cluster;
@@ -91,6 +91,17 @@ final class Operator {
         }
     }
 
+    void set(String key, Object value) {
+        if (edit(all -> all.putPOJO(key, value))) {
+            cluster.liveness().disturbed();
+            cluster.trace().add("person", key + ": " + value);
+        }
+    }
+
+    boolean wantsSynchronousMode() {
+        return cluster.setup().isSynchronous() && cluster.store().text(CONFIG).filter(text -> !text.contains("\"synchronous_mode\":\"off\"")).isPresent();
+    }
+
     boolean changeTtl(int seconds) {
         boolean written = edit(all -> all.put("ttl", seconds));
         if (written) {
@@ -100,11 +111,15 @@ final class Operator {
         return written;
     }
 
-    boolean synchronousMode(boolean on) {
-        boolean written = edit(all -> all.put("synchronous_mode", on));
+    boolean laterMode(boolean on) {
+        boolean written = edit(all -> {
+            ObjectNode slots = (ObjectNode) all.get("slots");
+            slots.remove("changes");
+            if (on) { slots.putObject("changes").put("database", "app").put("plugin", "pgoutput"); }
+        });
         if (written) {
-            cluster.trace().add("person", "synchronous_mode: " + on);
-            wantsSynchronousMode = on;
+            cluster.trace().add("person", "a permanent logical slot: " + on);
+            wantsLaterMode = on;
         }
         return written;
     }
@@ -113,15 +128,15 @@ final class Operator {
      * Removes the mode as soon as the store accepts writes. If the store has lost the configuration, the operator writes a new
      * one with {@code PUT /config}, because no node may lead and write it.
      */
-    void endsSynchronousMode() {
-        if (wantsSynchronousMode
+    void endsLaterMode() {
+        if (wantsLaterMode
                 && cluster.store().text(CONFIG).isEmpty()
                 && !cluster.store().isOut()
                 && !cluster.store().isElecting()) {
             writeInitialConfiguration();
         }
-        if (wantsSynchronousMode && !synchronousMode(false)) {
-            cluster.scheduler().after(SECOND, this::endsSynchronousMode);
+        if (wantsLaterMode && !laterMode(false)) {
+            cluster.scheduler().after(SECOND, this::endsLaterMode);
         }
     }
 

@@ -182,7 +182,9 @@ final class Orders {
     void released(SimNode old) {
         boolean ends = old.endsAmongOthers();
         boolean wrote = WRITERS.contains(old.postgres().control);
-        if (!old.handsOver() && !(ends && wrote)) {
+        // After primary_stop_timeout the key sync vouches for the acknowledged commits.
+        boolean timedOut = cluster.promise().isActive() && cluster.setup().stopTimeout() > 0 && !old.handsOver();
+        if (!old.handsOver() && !(ends && wrote) || timedOut) {
             return;
         }
         handOvers += ends ? 0 : 1;
@@ -287,6 +289,11 @@ final class Orders {
     /** An operator ordered a failover to this node meanwhile. This is the only order that may lose writes. */
     boolean failedOverTo(SimNode node) {
         return lately(forced, node);
+    }
+
+    /** The same, for a write that may have been on its way for long. */
+    boolean wasForcedLately(SimNode node) {
+        return failedOverTo(node) || cluster.scheduler().now() - forced.getOrDefault(node.name(), -1000 * SECOND) < 3 * cluster.setup().ttl().toNanos();
     }
 
     /** Without other faults, a hand-over must end with a new primary. */

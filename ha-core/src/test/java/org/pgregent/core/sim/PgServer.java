@@ -29,7 +29,8 @@ final class PgServer {
     private final SimNode node;
     private final Scheduler scheduler;
 
-    DataDir folder = DataDir.EMPTY;
+    final PgSync sync;
+DataDir folder = DataDir.EMPTY;
 
     /** The agent's note in its state folder; it survives the loss of the data folder. */
     Optional<String> noted = Optional.empty();
@@ -94,7 +95,7 @@ final class PgServer {
     private long epoch;
 
     PgServer(SimNode node) {
-        this.node = node;
+        this.node = node; this.sync = new PgSync(node);
         this.cluster = node.cluster();
         this.scheduler = cluster.scheduler();
     }
@@ -390,9 +391,9 @@ final class PgServer {
         control = "shut down";
     }
 
-    /** A client's commit; true if it was acknowledged. */
+    /** A client's commit; true if it was written. */
     boolean commit() {
-        if (!acceptsWrites()) {
+        if (!acceptsWrites() || sync.clientsHeld) {
             return false;
         }
         if (diskFull()) {

@@ -67,11 +67,11 @@ final class Replication {
             standby.kill("PANIC: no space left on device");
             return;
         }
-        standby.wal = upstream.wal;
+        standby.wal = standby.sync.flushes(upstream.wal, was);
         standby.timelineSeen = Math.max(standby.timelineSeen, upstream.timelineSeen);
         standby.streaming = true;
         upstream.confirmed(node.name(), standby.wal.lsn());
-        if (!was) {
+        if (!was) { upstream.sync.connects(node.name());
             cluster.trace().add(node.name(), "postgres: streams from " + source.name() + " at " + standby.wal);
         }
     }

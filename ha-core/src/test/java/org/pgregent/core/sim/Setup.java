@@ -133,7 +133,7 @@ record Setup(
                 Duration.ofSeconds(5 + chance.nextInt(40)),
                 chance.nextInt(6) == 0,
                 IntStream.range(0, count)
-                        .mapToObj(node -> tagged ? drawTags(node, ranges) : Tags.NONE)
+                        .mapToObj(node -> tagged ? drawTags(node, ranges, isSynchronous(seed)) : Tags.NONE)
                         .toList(),
                 writesMuch ? LARGE_COMMIT : PgServer.RECORD_BYTES);
     }
@@ -147,16 +147,18 @@ record Setup(
     }
 
     /** The first two nodes may always lead, and {@code replicatefrom} names an earlier node, so that no cascade is a circle. */
-    private static Tags drawTags(int node, SplittableRandom chance) {
+    private static Tags drawTags(int node, SplittableRandom chance, boolean synchronous) {
         Map<String, Object> tags = new LinkedHashMap<>();
-        switch (chance.nextInt(7)) {
+        switch (chance.nextInt(synchronous ? 9 : 7)) {
             case 0 -> tags.put("failover_priority", chance.nextInt(node < 2 ? 1 : 0, 4));
             case 1 -> tags.put("noloadbalance", true);
             case 2 -> tags.put("clonefrom", true);
             case 3 -> tags.put("nofailover", node >= 2);
             case 4 -> tags.put("nostream", node >= 2);
             case 5 -> tags.put("replicatefrom", "n" + Math.max(1, node));
-            default -> {
+            case 7 -> tags.put("nosync", node >= 2);
+case 8 -> tags.put("sync_priority", 2);
+default -> {
                 /* none */
             }
         }
@@ -193,6 +195,22 @@ record Setup(
         return faults.isEmpty();
     }
 
+    /** The millions of a seed choose the modes, so that a new mode changes the course of no former seed. */
+    private static boolean isSynchronous(long seed) {
+        return (seed / 1_000_000 & 1) != 0;
+    }
+
+    boolean isSynchronous() {
+        return isSynchronous(seed);
+    }
+
+    /** In seconds. */
+int stopTimeout() { return seed % 11 < 2 ? 15 : 0; }
+
+boolean isStrict() {
+        return isSynchronous() && seed % 3 == 0;
+    }
+
     Duration raceBackoff() {
         return Duration.ofSeconds(seed % 4 == 0 ? 15 : 0);
     }
@@ -225,6 +243,11 @@ record Setup(
         all.put("primary_race_backoff", (int) raceBackoff().toSeconds());
         all.put("slots", Map.of("barman", Map.of("type", "physical")));
         all.put("postgresql", postgresql);
+        if (isSynchronous()) {
+            all.put("synchronous_mode", seed % 7 < 3 ? "on" : "quorum");
+            all.put("synchronous_mode_strict", isStrict());
+            all.put("primary_stop_timeout", stopTimeout());
+        }
         return all;
     }
 }

@@ -23,6 +23,7 @@ final class SimCluster {
     private final SimStore store;
     private final Replication replication = new Replication(this);
     private final Ledger ledger;
+private final SyncPromise promise;
     private final Faults faults;
     private final Operator operator;
     private final Orders orders;
@@ -47,7 +48,7 @@ final class SimCluster {
         this.decisions = new Trace(scheduler, false);
         this.network = new SimNetwork(scheduler, root.split(), setup.nodes());
         this.store = new SimStore(scheduler, BASE, setup.slack());
-        this.ledger = new Ledger(this);
+        this.ledger = new Ledger(this); this.promise = new SyncPromise(this);
         this.faults = new Faults(this, root.split());
         this.operator = new Operator(this);
         this.orders = new Orders(this);
@@ -98,7 +99,9 @@ final class SimCluster {
         return ledger;
     }
 
-    Faults faults() {
+    SyncPromise promise() { return promise; }
+
+Faults faults() {
         return faults;
     }
 
@@ -164,14 +167,13 @@ final class SimCluster {
     void begin() {
         for (SimNode node : nodes) {
             scheduler.after(chance.nextLong(2000 * MILLI), node::startAgent);
-        }
-        tick();
+        } if (setup.isSynchronous()) { promise.meddle(); } tick();
     }
 
     private void tick() {
         replication.turn();
         ledger.clientsWrite();
-        ledger.remember();
+        promise.check(); ledger.remember();
         orders.check();
         liveness.check();
         scheduler.after(60 * MILLI + chance.nextLong(80 * MILLI), this::tick);
@@ -248,9 +250,6 @@ final class SimCluster {
                                 ? " " + pg.role.map(Object::toString).orElse("")
                                 : "")
                         + " '" + pg.control + "' at " + pg.wal + " from "
-                        + pg.upstream.map(u -> u.host()).orElse("nobody"));
-            }
-        }
-        return Optional.empty();
+                        + pg.upstream.map(u -> u.host()).orElse("nobody")); } } return promise.missing(primary.get());
     }
 }

@@ -1,5 +1,7 @@
 package org.pgregent.core.sim;
 
+import java.util.List;
+import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
@@ -79,7 +81,7 @@ final class SimPostgres extends SimPort implements Postgres {
         if (pg.state == State.STOPPING || (pg.isAlive() && primary == pg.standbySignal)) {
             throw new PostgresException("a postmaster of this folder runs already, as something else");
         }
-        if (!pg.isAlive() && !pg.start(primary, upstream)) {
+        if (!pg.isAlive()) { pg.sync.starts(settings, primary); } if (!pg.isAlive() && !pg.start(primary, upstream)) {
             throw new PostgresException("could not start: no space left on device");
         }
         configuration = Optional.of(settings.fingerprint());
@@ -98,7 +100,7 @@ final class SimPostgres extends SimPort implements Postgres {
         if (!pg.isReplica()) {
             throw new PostgresException("no running standby to point elsewhere");
         }
-        pg.upstream = upstream;
+        pg.upstream = upstream; pg.sync.write(settings, true); pg.sync.reload();
         configuration = Optional.of(settings.fingerprint());
         leave(thread, "follow");
     }
@@ -178,7 +180,7 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no backup to copy from"));
         SimThread thread = enter("clone", 30 * MILLI);
-        requireFillable("clone");
+        requireFillable("clone"); pg.sync.freshCopy = true;
         SimNode from = cluster.node(source.host());
         pg.folder = DataDir.UNFINISHED;
         work(thread, "pg_basebackup", 1500 * MILLI, 6000 * MILLI, timeout, () -> serves(from));
@@ -240,7 +242,7 @@ final class SimPostgres extends SimPort implements Postgres {
                             "postgres: pg_rewind: source and target are on the same timeline, no rewind required");
         } else if (from.postgres().isCheckpointed()) {
             cluster.trace().add(node.name(), "postgres: rewound from " + pg.wal + " to " + from.postgres().wal);
-            pg.copied(from.postgres(), "in archive recovery");
+            pg.copied(from.postgres(), "in archive recovery"); pg.sync.freshCopy = true;
         } else {
             // pg_rewind reads the source's timeline from its last checkpoint, so it finds no difference.
             cluster.trace().add(node.name(), "postgres: pg_rewind saw the source on its old timeline and did nothing");
@@ -282,9 +284,42 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         enter("apply configuration", 5 * MILLI).sleep(pg.writesFilesNanos);
         if (pg.diskFull()) {
-            throw new PostgresException("no space left on device");
+            throw new PostgresException("no space left on device"); }
+        pg.sync.write(settings, pg.standbySignal);
+        if (settings.replacesNames()) {
+            requireAnswer(enter("reload", 50 * MILLI));
+            pg.sync.clientsHeld |= settings.isStrict() && pg.standbySignal;
         }
+        pg.sync.reload();
         configuration = Optional.of(settings.fingerprint());
+    }
+
+    @Override
+    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException {
+        SimThread thread = enter("await names", 20 * MILLI);
+        requireAnswer(thread);
+        await(thread, "reading the names", timeout, () -> pg.sync.usesOnly(names, wereEmpty));
+    }
+
+    @Override
+    public void admitClients(Duration timeout) throws InterruptedException {
+        interruptible(enter("admit clients", 20 * MILLI));
+        pg.sync.clientsHeld = false;
+        if (pg.acceptsWrites()) {
+            cluster.promise().admitsClients(node);
+        }
+    }
+
+    @Override
+    public void endSenders(List<Integer> pids, Duration timeout) throws PostgresException {
+        requireAnswer(enter("end senders", 20 * MILLI));
+        pg.sync.end(pids);
+    }
+
+    @Override
+    public void noteCaughtUp() {
+        enter("caught up", 5 * MILLI);
+        pg.sync.freshCopy = false;
     }
 
     @Override

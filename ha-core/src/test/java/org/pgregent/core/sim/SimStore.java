@@ -75,7 +75,7 @@ final class SimStore {
                 base + "/history",
                 base + "/config",
                 base + "/initialize",
-                base + "/failover"));
+                base + "/sync", base + "/failover"));
     }
 
     void audit(java.util.function.Consumer<Landed> listener) {

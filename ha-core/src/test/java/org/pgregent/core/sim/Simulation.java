@@ -181,7 +181,7 @@ final class Simulation {
 
     private void heal(SimCluster cluster) {
         cluster.faults().healWorld();
-        cluster.operator().endsSynchronousMode();
+        cluster.operator().endsLaterMode();
         cluster.operator().emptiesForeignFolders();
         boolean[] resumed = {false};
         cluster.operator().resumeCarefully(() -> resumed[0] = true);

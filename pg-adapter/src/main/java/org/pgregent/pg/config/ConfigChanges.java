@@ -1,5 +1,6 @@
 package org.pgregent.pg.config;
 
+import org.pgregent.core.model.StandbyNames;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -61,6 +62,19 @@ public final class ConfigChanges {
             changed(rows, former).forEach(LOG::info);
         } catch (PostgresException e) {
             LOG.info("PostgreSQL does not tell what its new configuration changes: {}", e.getMessage());
+        }
+    }
+
+    /** When the postmaster last read its files, as a new session tells. */
+    public String lastRead(Deadline deadline) throws PostgresException, InterruptedException {
+        return sql.run("asking for the last reload", deadline, statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
+    }
+
+    /** After a reload. */
+    public void requireNames(StandbyNames names, Deadline deadline) throws PostgresException, InterruptedException {
+        String shown = sql.run("asking for synchronous_standby_names", deadline, statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
+        if (!StandbyNames.parse(shown).equals(names)) {
+            throw new PostgresException("PostgreSQL keeps the names '" + shown + "' after a reload: look for errors in pg_file_settings, and on its command line");
         }
     }
 

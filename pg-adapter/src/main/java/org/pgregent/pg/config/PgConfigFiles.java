@@ -1,5 +1,6 @@
 package org.pgregent.pg.config;
 
+import org.pgregent.core.model.StandbyNames;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -31,6 +32,7 @@ public final class PgConfigFiles {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgConfigFiles.class);
     private static final int CHECKS = 8;
+static final String STANDBY_NAMES = "synchronous_standby_names";
 
     private volatile PgConfig config;
     private final PgPass passwords;
@@ -128,7 +130,11 @@ public final class PgConfigFiles {
             boolean changed = writeConf(plan, role, deadline);
             changed |= writeRules("hba_file", "pg_hba.conf", plan.hba(), plan);
             changed |= writeRules("ident_file", "pg_ident.conf", plan.ident(), plan);
-            changed |= RecoveryFiles.strip(dataDir);
+            changed |= RecoveryFiles.strip(dataDir, RecoveryFiles::isOfRecovery);
+            if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
+                LOG.warn("synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
+                changed = true;
+            }
             tellOfClearText(settings);
             return changed;
         } catch (IOException e) {
@@ -226,6 +232,12 @@ public final class PgConfigFiles {
 
     private ConfigPlan plan(PostgresSettings settings, RunAs role) throws PostgresException {
         ConfigPlan plan = ConfigPlan.of(settings, config, role, PgVersions.ofFolder(dataDir));
+        if (settings.synchronous().isPresent()) {
+            StandbyNames inFile = StandbyNames.parse(value(STANDBY_NAMES).orElse(""));
+            SortedMap<String, String> parameters = new TreeMap<>(plan.parameters());
+            parameters.put(STANDBY_NAMES, settings.synchronous().get().after(inFile, role.standby()).toString());
+            plan = plan.withParameters(parameters, plan.commandLine());
+        }
         Optional<String> missing = plan.customConf().filter(file -> !Files.isReadable(base.resolveSibling(file)));
         return missing.isEmpty()
                 ? plan
@@ -247,7 +259,7 @@ public final class PgConfigFiles {
      *
      * @return what the command line is to be then; empty if those are the same, or unknown
      */
-    public Optional<SortedMap<String, String>> takeBack(RunAs role) throws PostgresException {
+    public Optional<SortedMap<String, String>> takeBack(PostgresSettings settings, RunAs role) throws PostgresException {
         ConfigPlan plan = taken.orElseThrow();
         try {
             SortedMap<String, String> former = new TreeMap<>(ConfFile.values(
@@ -257,6 +269,10 @@ public final class PgConfigFiles {
             boolean otherRules =
                     rules.length > 0 && Files.exists(hba) && !Arrays.equals(rules, Files.readAllBytes(hba));
             former.keySet().removeIf(RecoveryFiles::isOfRecovery);
+            if (settings.synchronous().isPresent() && !former.isEmpty()) {
+                // The key sync relies on the present names.
+                former.put(STANDBY_NAMES, value(STANDBY_NAMES).orElse(""));
+            }
             if (former.isEmpty() || former.equals(withoutRecovery(plan.parameters())) && !otherRules) {
                 return Optional.empty();
             }
@@ -282,6 +298,11 @@ public final class PgConfigFiles {
     /** The parameters that no file may change, as last written; empty before that. */
     public SortedMap<String, String> commandLine() {
         return taken.map(plan -> new TreeMap<>(plan.commandLine())).orElse(new TreeMap<>());
+    }
+
+    /** As last written. The agent's own sessions cannot tell, because they lower it. */
+    public String synchronousCommit() {
+        return taken.map(plan -> plan.parameters().get("synchronous_commit")).orElse("on");
     }
 
     /** Whom the files name, if they were written here. */

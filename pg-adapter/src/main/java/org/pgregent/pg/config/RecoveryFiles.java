@@ -1,5 +1,6 @@
 package org.pgregent.pg.config;
 
+import java.util.function.Predicate;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -53,8 +54,8 @@ public final class RecoveryFiles {
         return changed;
     }
 
-    /** Takes recovery settings out of postgresql.auto.conf, where they would win over ours. Returns whether there were any. */
-    static boolean strip(Path dataDir) throws IOException {
+    /** Takes these parameters out of postgresql.auto.conf, where they would win over ours. Returns whether there were any. */
+    static boolean strip(Path dataDir, Predicate<String> ours) throws IOException {
         Path file = dataDir.resolve("postgresql.auto.conf");
         if (!Files.exists(file)) {
             return false;
@@ -62,7 +63,7 @@ public final class RecoveryFiles {
         // An encoding in which all bytes pass unchanged.
         List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
         List<String> kept = lines.stream()
-                .filter(line -> !sets(line, OTHERS) && !sets(line, Set.copyOf(TARGETS)))
+                .filter(line -> !ours.test(nameIn(line)))
                 .toList();
         if (kept.size() == lines.size()) {
             return false;
@@ -76,8 +77,7 @@ public final class RecoveryFiles {
                 AtomicFiles.modeIn(dataDir));
     }
 
-    private static boolean sets(String line, Set<String> names) {
-        String name = line.trim().split("[\\s=]", 2)[0].toLowerCase(java.util.Locale.ROOT);
-        return names.contains(name);
+    private static String nameIn(String line) { return line.trim().split("[\\s=]", 2)[0].toLowerCase(java.util.Locale.ROOT);
+        
     }
 }

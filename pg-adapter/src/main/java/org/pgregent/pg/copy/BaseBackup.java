@@ -116,7 +116,8 @@ public final class BaseBackup {
                 + ConnInfo.of(
                         source,
                         passwords.usersElsewhere().replication(),
-                        config.name().value(),
+                        // With the member's own name, the copy would confirm synchronous commits.
+"pg_basebackup for " + config.name().value(),
                         Optional.empty(),
                         major));
         // A spread checkpoint on an idle source lets the copy begin only minutes later.

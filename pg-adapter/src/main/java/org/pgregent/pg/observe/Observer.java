@@ -1,5 +1,7 @@
 package org.pgregent.pg.observe;
 
+import org.pgregent.core.model.SyncState;
+import org.pgregent.pg.process.Mark;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -73,7 +75,7 @@ public final class Observer {
      * @param role whose files they are; empty if they are the same for all
      * @param commandLine what the next start would be given
      */
-    public record Applied(Optional<String> configuration, Optional<Role> role, Map<String, String> commandLine) {
+    public record Applied(Optional<String> configuration, Optional<Role> role, Map<String, String> commandLine, String synchronousCommit, boolean clientsHeld) {
 
         private Optional<String> configurationOf(Optional<ProbeRow> row) {
             boolean another =
@@ -82,8 +84,10 @@ public final class Observer {
         }
     }
 
-    public PostgresView observe(Applied applied, Deadline deadline) {
+    public PostgresView observe(Applied applied, Mark freshCopy, Deadline deadline) {
         List<String> troubles = new ArrayList<>();
+// Before the position, which may be from before the copy had caught up.
+boolean fresh = freshCopy.isSet();
         DataDir dataDir = folder.state();
         if (dataDir == DataDir.INTERRUPTED) {
             troubles.add(folder.interrupted());
@@ -102,7 +106,7 @@ public final class Observer {
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
-        return new PostgresView(
+        ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE); return new PostgresView(
                 dataDir,
                 state,
                 row.map(ProbeRow::role),
@@ -119,7 +123,7 @@ public final class Observer {
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
                 row.map(ProbeRow::started),
-                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()),
+                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()), new SyncState(sync.names(), sync.sendersBy(applied.synchronousCommit()), sync.waitingCommits(), applied.clientsHeld(), fresh, sync.replaying()),
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 

@@ -1,5 +1,8 @@
 package org.pgregent.pg.observe;
 
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.StandbyNames;
+import java.util.Arrays;
 import java.sql.Array;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -29,7 +32,21 @@ public record ProbeRow(
         int version,
         List<Replica> replicas,
         List<Slot> slots,
-        List<Setting> settings) {
+        List<Setting> settings, Sync sync) {
+
+    /** @param senders pid, name, slot, and the written, flushed and replayed position of each */
+    record Sync(StandbyNames names, List<List<String>> senders, int waitingCommits, boolean replaying) {
+
+        static final Sync NONE = new Sync(StandbyNames.NONE, List.of(), 0, false);
+
+        List<SyncState.Sender> sendersBy(String synchronousCommit) {
+            int confirmed = synchronousCommit.equalsIgnoreCase("remote_write") ? 3 : synchronousCommit.equalsIgnoreCase("remote_apply") ? 5 : 4;
+            return senders.stream()
+                    .map(row -> new SyncState.Sender(Integer.parseInt(row.get(0)), text(row.get(1)), Optional.ofNullable(row.get(2)), Lsn.parse(row.get(4)), lsn(row.get(confirmed)).orElse(Lsn.ZERO)))
+                    .toList();
+        }
+    }
+
 
     /**
      * @param setting in pg_settings' words
@@ -41,7 +58,8 @@ public record ProbeRow(
      * The settings come for the names given as the one parameter, and for all that wait for a restart.
      *
      * <p>A function that fits one role only is called in a CASE that asked for the role before; a promotion in between
-     * cannot turn a primary into a standby.
+     * cannot turn a primary into a standby. A standby has come to the end of its own WAL if it has asked for more, or waits for more; that is
+     * looked at before its position.
      */
     static String sql(int major) {
         String lost = PgVersions.WAL_STATUS_OF_SLOTS.isIn(major) ? "coalesce(wal_status = 'lost', false)" : "false";
@@ -61,6 +79,13 @@ public record ProbeRow(
                        current_setting('server_version_num')::int AS version,
                        current_setting('primary_conninfo') AS conninfo,
                        current_setting('restore_command') AS restore_command,
+                       current_setting('synchronous_standby_names') AS standby_names,
+                       (SELECT array_agg(ARRAY[pid::text, application_name, slot_name::text, write_lsn::text, flush_lsn::text,
+                                               replay_lsn::text])
+                        FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
+                        WHERE state = 'streaming' AND flush_lsn IS NOT NULL) AS senders,
+                       (SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep') AS waiting_commits,
+                       s.standby AND s.replaying AS replaying,
                        (SELECT array_agg(ARRAY[usename::text, application_name, host(client_addr), state, sync_state,
                                sync_priority::text, flush_lsn::text]) FROM pg_stat_replication) AS replicas,
                        (SELECT array_agg(ARRAY[slot_name::text, slot_type, active::text, restart_lsn::text,
@@ -71,7 +96,11 @@ public record ProbeRow(
                                  coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = lower(g.name)
                                             ORDER BY seqno DESC LIMIT 1), boot_val, '') END])
                           FROM pg_settings g WHERE pending_restart OR name = ANY (?)) AS settings
-                  FROM (SELECT pg_is_in_recovery() AS standby OFFSET 0) s
+                  FROM (SELECT pg_is_in_recovery() AS standby,
+                             pg_last_wal_receive_lsn() IS NULL AND NOT EXISTS (
+                                 SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+                                 AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) AS replaying
+                      OFFSET 0) s
                        CROSS JOIN pg_control_recovery() r CROSS JOIN pg_control_checkpoint() c
                        LEFT JOIN pg_stat_wal_receiver w ON true
                 """.replace("LOST", lost)
@@ -93,7 +122,7 @@ public record ProbeRow(
                 row.getInt("version"),
                 replicas(row.getArray("replicas")),
                 slots(row.getArray("slots")),
-                settings(row.getArray("settings")));
+                settings(row.getArray("settings")), new Sync(StandbyNames.parse(row.getString("standby_names")), Arrays.stream(rows(row.getArray("senders"))).map(Arrays::asList).toList(), row.getInt("waiting_commits"), row.getBoolean("replaying")));
     }
 
     private static Wal replicaWal(ResultSet row) throws SQLException {

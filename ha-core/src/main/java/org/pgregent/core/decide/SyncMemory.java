@@ -1,0 +1,131 @@
+package org.pgregent.core.decide;
+
+import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.Lsn;
+import java.util.Optional;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.StandbyNames;
+import java.util.Set;
+import java.util.Map;
+import java.util.TreeMap;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.TaskView;
+/**
+ * A leader's progress with synchronous replication. It ends with the leader key.
+ *
+ * @param leadsSince when this node first saw the key as its own
+ * @param openVersion a write of the key sync at this version may still be on its way, also one of a former agent or leader
+ * @param names those that this agent gave to the running PostgreSQL
+ * @param primarySince since when that PostgreSQL is seen as primary
+ * @param changedNanos when the last step was taken; the next one is looked for soon after
+ * @param misused for each member when a foreign connection last had its name
+ */
+public record SyncMemory(
+        Optional<Long> leadsSince,
+        Optional<String> openVersion,
+        Optional<Names> names,
+        Optional<Long> primarySince,
+        long changedNanos,
+        Map<String, Long> misused) implements Memory.Part {
+
+    static final SyncMemory NONE = new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of());
+
+    /** How far PostgreSQL is with new names. */
+    public enum Phase {
+        ASKED,
+        /** In the file, and the server was told to read it. */
+        SET,
+        /** No process uses other names. */
+        IN_FORCE
+    }
+
+    /**
+     * @param commitsWait the checkpointer knows that there are names, these or former ones
+     * @param markers by the pid of each WAL sender: the primary's position when it was first seen with the names in force. All commits
+     *     under former names lie before it
+     */
+    public record Names(StandbyNames value, Optional<String> postmaster, Phase phase, boolean commitsWait, Map<Integer, Lsn> markers) {
+
+        private Optional<Names> updated(Situation s) {
+            PostgresView pg = s.postgres();
+            Optional<TaskKind> done = s.justEnded().filter(task -> task.phase() == TaskView.Phase.DONE).map(TaskView::kind);
+            Phase now = phase;
+            if (done.equals(Optional.of(TaskKind.SET_STANDBY_NAMES))) {
+                now = Phase.SET;
+            } else if (done.equals(Optional.of(TaskKind.AWAIT_STANDBY_NAMES)) && phase == Phase.SET) {
+                now = Phase.IN_FORCE;
+            }
+            boolean changedByHand = now != Phase.ASKED && pg.role().isPresent() && !pg.sync().names().equals(value);
+            if (changedByHand || !pg.postmasterId().equals(postmaster)) {
+                return Optional.empty();
+            }
+            Map<Integer, Lsn> next = new TreeMap<>();
+            if (now == Phase.IN_FORCE) {
+                pg.wal().written().ifPresent(end -> pg.sync().senders().forEach(sender -> next.put(sender.pid(), markers.getOrDefault(sender.pid(), end))));
+            }
+            return Optional.of(new Names(value, postmaster, now, commitsWait || now == Phase.IN_FORCE, next));
+        }
+    }
+
+    SyncMemory updated(Situation s) {
+        if (!s.settings().sync().isOn() || !(s.iLead() || s.iLedBeforeTheOutage())) {
+            return NONE;
+        }
+        long now = s.now().monotonicNanos();
+        boolean first = leadsSince.isEmpty() || !s.memory().leader().lease().equals(s.lease().id());
+        if (first) {
+            Optional<Long> primary = Optional.of(now).filter(at -> s.postgres().isPrimary());
+            return new SyncMemory(Optional.of(now), version(s), Optional.empty(), primary, now, misused);
+        }
+        Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
+        Map<String, Long> lately = new TreeMap<>(misused);
+        lately.values().removeIf(at -> s.now().since(at).compareTo(s.settings().ttl()) > 0);
+        return new SyncMemory(leadsSince, openVersion, names.flatMap(known -> known.updated(s)), primary, primary.equals(primarySince) ? changedNanos : now, lately);
+    }
+
+    private static Optional<String> version(Situation s) {
+        return s.cluster().sync().map(Versioned::version);
+    }
+
+    /** Each write names the version that it replaces. So once the key has another one, no write without an answer can take effect. */
+    public boolean isSettled(Situation s) {
+        return !version(s).equals(openVersion);
+    }
+
+    public boolean isNewPrimary(Situation s) {
+        return primarySince.filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0).isPresent();
+    }
+
+    public boolean has(StandbyNames value, Phase atLeast) {
+        return names.filter(known -> known.value().equals(value) && known.phase().compareTo(atLeast) >= 0).isPresent();
+    }
+
+    public boolean commitsWait() {
+        return names.filter(Names::commitsWait).isPresent();
+    }
+
+    /** The standbys that have flushed their marker. */
+    public Set<String> caughtUp(Situation s) {
+        Map<Integer, Lsn> markers = names.map(Names::markers).orElse(Map.of());
+        return StandbyNames.setOf(s.postgres().sync().senders().stream()
+                .filter(sender -> markers.containsKey(sender.pid()) && !markers.get(sender.pid()).isAfter(sender.flushed()))
+                .map(SyncState.Sender::name));
+    }
+
+    public SyncMemory writingKey(Situation s) {
+        return new SyncMemory(leadsSince, version(s), names, primarySince, s.now().monotonicNanos(), misused);
+    }
+
+    public SyncMemory setting(Situation s, StandbyNames value) {
+        Names asked = new Names(value, s.postgres().postmasterId(), Phase.ASKED, commitsWait() && !value.isEmpty(), Map.of());
+        return new SyncMemory(leadsSince, openVersion, Optional.of(asked), primarySince, s.now().monotonicNanos(), misused);
+    }
+
+    public SyncMemory misusing(Situation s, NodeName member) {
+        Map<String, Long> more = new TreeMap<>(misused);
+        more.put(member.value(), s.now().monotonicNanos());
+        return new SyncMemory(leadsSince, openVersion, names, primarySince, changedNanos, more);
+    }
+}

@@ -1,0 +1,81 @@
+package org.pgregent.core.model;
+
+import java.util.SortedSet;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.TreeSet;
+import java.util.Collections;
+import java.util.stream.Stream;
+import java.util.regex.Matcher;
+import java.util.stream.Collectors;
+/**
+ * PostgreSQL's {@code synchronous_standby_names}: each commit waits for {@code count} of these standbys.
+ *
+ * @param standbys empty with a count of 1: commits wait until there are other names
+ * @param any written with {@code ANY}, as in quorum mode
+ */
+public record StandbyNames(int count, SortedSet<String> standbys, boolean any) {
+
+    public static final StandbyNames NONE = new StandbyNames(0, new TreeSet<>(), false);
+
+    /** Stands for no standby at all. No node may have this name. */
+    public static final String PLACEHOLDER = "__patroni_strict_sync_replica_placeholder__";
+
+    private static final Pattern COUNTED = Pattern.compile("(?is)(?:(any|first)\\s+)?(\\d{1,4})\\s*\\((.*)\\)");
+    private static final Pattern NAME = Pattern.compile("\"((?:[^\"]++|\"\")*+)\"|[^\\s,]+");
+    private static final Pattern PLAIN = Pattern.compile("(?i)(?!(?:any|first)$)[a-z_][a-z0-9_$]*");
+
+    public StandbyNames {
+        standbys = setOf(count == 0 ? Stream.empty() : standbys.stream());
+        any = any && count > 0;
+    }
+
+    /** PostgreSQL compares names without their case, and so does this set. */
+    public static SortedSet<String> setOf(Stream<String> names) {
+        SortedSet<String> set = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
+        names.forEach(set::add);
+        return Collections.unmodifiableSortedSet(set);
+    }
+
+    /** @param text one that PostgreSQL has accepted */
+    public static StandbyNames parse(String text) {
+        if (text.isBlank()) {
+            return NONE;
+        }
+        Matcher counted = COUNTED.matcher(text.strip());
+        boolean hasCount = counted.matches();
+        Stream<String> names = NAME.matcher(hasCount ? counted.group(3) : text)
+                .results()
+                .map(name -> name.group(1) == null ? name.group() : name.group(1).replace("\"\"", "\""));
+        return new StandbyNames(
+                hasCount ? Integer.parseInt(counted.group(2)) : 1,
+                setOf(names.filter(name -> !name.equals(PLACEHOLDER))),
+                hasCount && "any".equalsIgnoreCase(counted.group(1)));
+    }
+
+    public boolean isEmpty() {
+        return count == 0;
+    }
+
+    /** How many nodes of this group have each acknowledged commit, at least. With {@code *} any connection may have confirmed it. */
+    int sureAmong(Set<String> group) {
+        long others = standbys.stream().filter(name -> !group.contains(name)).count();
+        return standbys.contains("*") ? 0 : (int) Math.max(0, count - others);
+    }
+
+    /** The parameter's value, such as {@code "postgres-1"}, {@code 2 (a,b)} or {@code ANY 1 (a,b)}. */
+    @Override
+    public String toString() {
+        if (isEmpty()) {
+            return "";
+        }
+        String list = standbys.isEmpty()
+                ? PLACEHOLDER
+                : standbys.stream().map(StandbyNames::quoted).collect(Collectors.joining(","));
+        return any || count > 1 ? (any ? "ANY " : "") + count + " (" + list + ")" : list;
+    }
+
+    private static String quoted(String name) {
+        return PLAIN.matcher(name).matches() ? name : '"' + name.replace("\"", "\"\"") + '"';
+    }
+}

@@ -1,0 +1,45 @@
+package org.pgregent.core.model;
+
+import java.time.Duration;
+import java.util.Optional;
+/**
+ * The dynamic configuration of synchronous replication.
+ *
+ * @param strict {@code synchronous_mode_strict}; false if the mode is off
+ * @param nodeCount {@code synchronous_node_count}
+ * @param maximumLag {@code maximum_lag_on_syncnode}; no limit if it is not above zero
+ * @param stopTimeout {@code primary_stop_timeout}; empty if the mode is off
+ */
+public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximumLag, Optional<Duration> stopTimeout) {
+
+    /** {@code synchronous_mode}. */
+    public enum Mode {
+        OFF,
+        ON,
+        QUORUM;
+
+        public static Mode of(DynamicConfig config) {
+            String word = String.valueOf(config.document().get("synchronous_mode"));
+            return word.equalsIgnoreCase("quorum") ? QUORUM : Conversions.bool(word).orElse(false) ? ON : OFF;
+        }
+
+        /** The role of a voter in the REST interface. */
+        public String standbyRole() {
+            return this == QUORUM ? "quorum_standby" : "sync_standby";
+        }
+    }
+
+    public SyncSettings {
+        strict = strict && mode != Mode.OFF;
+        nodeCount = Math.max(strict ? 1 : 0, nodeCount);
+        stopTimeout = mode == Mode.OFF ? Optional.empty() : stopTimeout.filter(time -> !time.isZero());
+    }
+
+    public boolean isOn() {
+        return mode != Mode.OFF;
+    }
+
+    public boolean isQuorum() {
+        return mode == Mode.QUORUM;
+    }
+}

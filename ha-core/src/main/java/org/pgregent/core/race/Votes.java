@@ -1,0 +1,43 @@
+package org.pgregent.core.race;
+
+import java.util.Optional;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.NodeName;
+import java.util.List;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.decide.PromotionMemory.Place;
+
+/**
+ * Quorum commit. Example: n1 waited for one of n2 and n3, and died. n2 may lead only if n3 answers that it is not ahead, because
+ * each of them may be the only one with the last commit. The quorum in the key sync counts, whatever mode is configured by now.
+ */
+final class Votes {
+
+    private Votes() {}
+
+    static int needed(Situation s) {
+        return s.sync().map(sync -> sync.votesNeededBy(s.me())).orElse(0);
+    }
+
+    /** Why the members' answers are not enough; empty if they are. */
+    static Optional<String> lacking(Situation s) {
+        List<NodeName> votes = s.node().peers().answers().stream().filter(answer -> Race.others(s).contains(answer.name()) && isVote(s, answer)).map(PeerAnswer::name).toList();
+        return s.sync()
+                .filter(sync -> votes.size() < needed(s))
+                .map(sync -> "Quorum requirement %d can not be reached, I have the votes of %s%s".formatted(needed(s), votes, remedy(sync)));
+    }
+
+    private static boolean isVote(Situation s, PeerAnswer answer) {
+        return s.syncAdmits(answer.name())
+                && !answer.writable()
+                && !answer.abstains()
+                && Place.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
+                        .flatMap(theirs -> s.place().filter(mine -> !theirs.isAheadOf(mine)))
+                        .isPresent();
+    }
+
+    static String remedy(SyncView sync) {
+        return ", so I may lack acknowledged commits. Start the members of the key sync (%s), or accept the loss: regentctl failover".formatted(sync);
+    }
+}

@@ -1,0 +1,88 @@
+package org.pgregent.core.sync;
+
+import org.pgregent.core.model.SyncSettings;
+import java.util.SortedSet;
+import java.util.List;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.decide.Situation;
+import java.util.Set;
+import org.pgregent.core.model.Lsn;
+import java.util.Optional;
+import org.pgregent.core.model.MemberView;
+import java.util.Comparator;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.SyncState.Sender;
+
+/** Which members a primary wants as its synchronous standbys. */
+public final class Standbys {
+
+    private Standbys() {}
+
+    /** The goal of {@link SyncPlanner}. */
+    public static StandbyNames wanted(Situation s, SyncView sync) {
+        SyncSettings settings = s.settings().sync();
+        List<MemberView> eligible = s.cluster().members().stream().filter(member -> isEligible(s, sync, member)).toList();
+        Lsn furthest = eligible.stream().map(member -> position(s, member)).reduce(Lsn.ZERO, Lsn::max);
+        List<MemberView> inOrder = eligible.stream()
+                .filter(member -> settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
+                .sorted(bestFirst(s, sync))
+                .toList();
+        // A commit that only a nofailover node has confirmed leaves no node that may lead. So those only fill up.
+        long mayLead = inOrder.stream().filter(member -> !member.tags().noFailover()).count();
+        SortedSet<String> chosen = StandbyNames.setOf(inOrder.stream()
+                .limit(Math.max(settings.nodeCount(), settings.isQuorum() ? mayLead : 0))
+                .map(member -> member.name().value()));
+        return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
+    }
+
+    private static boolean isEligible(Situation s, SyncView sync, MemberView member) {
+        String name = member.name().value();
+        boolean cascaded = member.tags().replicateFrom().filter(upstream -> !upstream.equals(name) && !senders(s, upstream).isEmpty()).isPresent();
+        // After a start or a promotion the voters need a moment to connect. Without them commits would not wait.
+        boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
+        return !sync.isLeader(member.name())
+                && member.isRunning()
+                && !member.tags().noSync()
+                && !cascaded
+                && isUnambiguous(s, name)
+                && (expected || !senders(s, name).isEmpty());
+    }
+
+    /** PostgreSQL takes N2 for n2, and the key sync separates names by commas. */
+    private static boolean isUnambiguous(Situation s, String name) {
+        return !name.contains(",")
+                && !name.equals("*")
+                && !s.memory().sync().misused().containsKey(name)
+                && s.cluster().members().stream().filter(member -> member.name().value().equalsIgnoreCase(name)).count() == 1;
+    }
+
+    /** A synchronous standby stays although another one is ahead, because during each change no standby may lead. */
+    private static Comparator<MemberView> bestFirst(Situation s, SyncView sync) {
+        Set<String> named = s.postgres().sync().names().standbys();
+        return Comparator.comparing((MemberView member) -> !member.tags().noFailover())
+                .thenComparing(member -> member.tags().syncPriority())
+                .thenComparing(member -> sync.isVoter(member.name()))
+                .thenComparing(member -> named.contains(member.name().value()))
+                .thenComparing(member -> position(s, member))
+                .reversed();
+    }
+
+    private static Lsn position(Situation s, MemberView member) {
+        return senders(s, member.name().value()).stream().map(Sender::confirmed).reduce(Lsn.ZERO, Lsn::max);
+    }
+
+    private static List<Sender> senders(Situation s, String name) {
+        return s.postgres().sync().senders().stream().filter(sender -> sender.name().equalsIgnoreCase(name)).toList();
+    }
+
+    /**
+     * Connections that may only use this member's name. Example: pg_receivewal calls itself n2. PostgreSQL compares the name alone, so
+     * it confirms commits that n2 lacks. Without slots the member's own connection cannot be told from the other one.
+     */
+    public static List<Sender> foreign(Situation s, MemberView member) {
+        List<Sender> named = senders(s, member.name().value());
+        Optional<String> slot = Optional.of(member.name().slotName());
+        boolean tooMany = named.size() > (member.saysDown() && s.settings().useSlots() ? 0 : 1);
+        return tooMany ? named.stream().filter(sender -> !sender.slot().equals(slot)).toList() : List.of();
+    }
+}

@@ -1,0 +1,72 @@
+package org.pgregent.core.decide;
+
+import java.util.Map;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.SyncView;
+import java.util.Optional;
+import java.util.List;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Versioned;
+import java.util.ArrayList;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.decide.Scenario.Words;
+
+/**
+ * The words of a {@link Scenario} for synchronous replication:
+ *
+ * <pre>
+ * cluster … sync=n1/1/n2,n3                 (leader, quorum, voters)
+ * node … names=ANY_1_(n2,n3) behind=n3      (behind: has flushed 50, the others 100; twice=n2: a second connection has that name)
+ * node … held fresh                         (clients are refused; the data is a fresh copy)
+ * memory … names=IN_FORCE unsettled         (the phase of the node's names; a write of the key sync had no answer)
+ * memory … leads=1s primary=2s leaving=3s goal=120 misused=n2
+ * peers … n3=100/1/abstains
+ * </pre>
+ */
+final class SyncWords {
+
+    private SyncWords() {}
+
+    static Versioned<SyncView> key(String text) {
+        String[] parts = text.split("/", -1);
+        return new Versioned<>(SyncView.of(Map.of("leader", parts[0], "quorum", parts[1], "sync_standby", parts[2])), "v-sync");
+    }
+
+    private static StandbyNames names(Words node) {
+        return StandbyNames.parse(node.get("names").orElse("").replace('_', ' '));
+    }
+
+    static SyncState state(Words node, List<PostgresView.Replica> streaming) {
+        List<SyncState.Sender> senders = new ArrayList<>();
+        for (PostgresView.Replica replica : streaming) {
+            String name = replica.applicationName();
+            Lsn flushed = new Lsn(node.get("behind").equals(Optional.of(name)) ? 50 : 100);
+            senders.add(new SyncState.Sender(senders.size() + 1, name, Optional.of(name), flushed, flushed));
+        }
+        node.get("twice").ifPresent(name -> senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
+        return new SyncState(names(node), senders, 0, node.has("held"), node.has("fresh"), false);
+    }
+
+    static SyncMemory leader(Words memory, Words node) {
+        return new SyncMemory(
+                ago(memory, "leads").or(() -> Optional.of(0L)),
+                Optional.of(memory.has("unsettled") ? "v-sync" : "v-former"),
+                memory.get("names").map(phase -> new SyncMemory.Names(names(node), Optional.empty(), SyncMemory.Phase.valueOf(phase), false, Map.of())),
+                ago(memory, "primary").or(() -> Optional.of(0L)),
+                0,
+                memory.get("misused").map(name -> Map.of(name, Scenario.NOW)).orElse(Map.of()));
+    }
+
+    static StandbyMemory standby(Words memory) {
+        return new StandbyMemory(
+                ago(memory, "leaving"),
+                Optional.empty(),
+                memory.number("goal").map(lsn -> new PromotionMemory.Place(new Timeline(1), new Lsn(lsn))));
+    }
+
+    private static Optional<Long> ago(Words memory, String word) {
+        return memory.time(word).map(time -> Scenario.NOW - time.toNanos());
+    }
+}

@@ -1,0 +1,139 @@
+package org.pgregent.core.sim;
+
+import org.pgregent.core.model.Lsn;
+import java.util.Arrays;
+import java.util.ArrayList;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.StandbyNames;
+import java.util.TreeMap;
+import java.util.SplittableRandom;
+import java.util.Optional;
+import java.util.List;
+import org.pgregent.core.model.SyncState.Sender;
+
+/** Synchronous replication in one simulated PostgreSQL: the names, which are in force later than SHOW says, and slow standbys. */
+final class PgSync {
+
+    private static final long MILLI = 1_000_000L;
+    private static final int FOREIGN_PID = 0;
+
+    private record Former(StandbyNames names, long until) {}
+
+    private final SimNode node;
+    private final SplittableRandom chance;
+    private final List<Former> former = new ArrayList<>();
+    private final TreeMap<String, Integer> pids = new TreeMap<>();
+    private int lastPid;
+
+    StandbyNames inFile = StandbyNames.NONE;
+    private StandbyNames shown = StandbyNames.NONE;
+    boolean clientsHeld;
+    boolean freshCopy;
+
+    /** The name of a connection that is no member and confirms everything. */
+    Optional<String> foreign = Optional.empty();
+
+    /** Until then this standby writes the WAL that it gets, and flushes little of it. */
+    long slowUntil;
+
+    private long replaysUntil;
+
+    PgSync(SimNode node) {
+        this.node = node;
+        this.chance = new SplittableRandom(node.cluster().setup().seed() * 59 + node.index());
+    }
+
+    private long now() {
+        return node.cluster().scheduler().now();
+    }
+
+    /** As the adapter writes postgresql.conf. */
+    void write(PostgresSettings settings, boolean standby) {
+        inFile = settings.synchronous().map(managed -> managed.after(inFile, standby)).orElse(StandbyNames.NONE);
+    }
+
+    void starts(PostgresSettings settings, boolean primary) {
+        write(settings, !primary);
+        shown = inFile;
+        former.clear();
+        foreign = Optional.empty();
+        clientsHeld = primary && settings.isStrict();
+        boolean replays = !primary && settings.synchronous().isPresent() && chance.nextBoolean();
+        replaysUntil = replays ? now() + chance.nextLong(5000 * MILLI) : 0;
+    }
+
+    void reload() {
+        if (!shown.equals(inFile)) {
+            former.add(new Former(shown, now() + chance.nextLong((chance.nextInt(6) == 0 ? 4000 : 200) * MILLI)));
+            shown = inFile;
+        }
+    }
+
+    /** Only the checkpointer knows of empty names, and only WAL senders know of others. */
+    boolean usesOnly(StandbyNames names, boolean checkpointerToo) {
+        former.removeIf(old -> old.until() <= now());
+        return shown.equals(names) && former.stream().allMatch(old -> old.names().isEmpty() && !checkpointerToo);
+    }
+
+    /** Up to where commits are acknowledged by any names that a process still uses. */
+    long acknowledged() {
+        former.removeIf(old -> old.until() <= now());
+        long most = acknowledged(shown);
+        for (Former old : former) {
+            most = Math.max(most, acknowledged(old.names()));
+        }
+        return most;
+    }
+
+    private long acknowledged(StandbyNames names) {
+        PgServer pg = node.postgres();
+        if (names.isEmpty()) {
+            return pg.wal.lsn();
+        }
+        long[] flushed = new long[Math.max(names.count(), names.standbys().size())];
+        int i = 0;
+        for (String name : names.standbys()) {
+            flushed[i++] = name.equals(foreign.orElse("")) ? pg.wal.lsn() : pg.connected.getOrDefault(name, 0L);
+        }
+        Arrays.sort(flushed);
+        return flushed[flushed.length - names.count()];
+    }
+
+    /** How far this standby gets in one turn. */
+    Branch.Point flushes(Branch.Point offered, boolean streamed) {
+        if (node.cluster().promise().isActive() && node.cluster().faults().isOn() && chance.nextInt(streamed ? 100 : 3) == 0) {
+            slowUntil = now() + chance.nextLong(10_000 * MILLI);
+        }
+        replaysUntil = 0;
+        if (slowUntil <= now()) {
+            return offered;
+        }
+        long more = chance.nextInt(3) == 0 ? node.cluster().setup().commitBytes() : 0;
+        return offered.backTo(Math.min(offered.lsn(), node.postgres().wal.lsn() + more));
+    }
+
+    /** After a start, a standby tells less WAL than it has until it has replayed all. */
+    boolean isReplaying() {
+        return replaysUntil > now() && node.cluster().promise().isActive() && node.postgres().isReplica();
+    }
+
+    void connects(String standby) {
+        pids.put(standby, ++lastPid);
+    }
+
+    void end(List<Integer> senders) {
+        foreign = foreign.filter(name -> !senders.contains(FOREIGN_PID));
+    }
+
+    SyncState view(boolean answers) {
+        PgServer pg = node.postgres();
+        List<Sender> senders = new ArrayList<>();
+        if (answers && node.cluster().setup().isSynchronous()) {
+            Lsn end = new Lsn(pg.wal.lsn());
+            pg.connected.forEach((name, lsn) -> senders.add(new Sender(pids.computeIfAbsent(name, any -> ++lastPid), name, Optional.of(name), new Lsn(lsn), new Lsn(lsn))));
+            foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
+        }
+        return new SyncState(answers ? shown : StandbyNames.NONE, senders, 0, clientsHeld, freshCopy, isReplaying());
+    }
+}
