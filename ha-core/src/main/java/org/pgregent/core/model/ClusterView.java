@@ -133,4 +133,9 @@ public record ClusterView(
     public Optional<SyncView> bindingSync(Settings settings) {
         return settings.sync().isOn() ? activeSync() : Optional.empty();
     }
+
+    /** As the config key has it. */
+    public SyncSettings.Mode syncMode() {
+        return config.map(Versioned::value).map(SyncSettings.Mode::of).orElse(SyncSettings.Mode.OFF);
+    }
 }

@@ -77,7 +77,7 @@ public final class ClientGate {
     /** A former primary may be the only standby there is, and it needs pg_rewind or a new copy first. */
     private List<String> ownUsers() {
         PgConfig.Authentication users = passwords.users();
-        return Stream.concat(Stream.of(users.superuser(), users.replication()), users.rewind().stream())
+        return Stream.of(users.superuser(), users.replication(), users.rewind())
                 .map(user -> new String(user.username().getBytes(StandardCharsets.UTF_8), StandardCharsets.ISO_8859_1))
                 .toList();
     }

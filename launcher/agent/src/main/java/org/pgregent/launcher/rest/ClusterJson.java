@@ -85,16 +85,9 @@ public final class ClusterJson {
 
     /** The word depends on the mode: a member listed in the key sync is synchronous, or one of a quorum. */
     private static String follower(MemberView member, ClusterView cluster) {
-        Optional<Object> mode = configured(cluster, "synchronous_mode");
-        boolean quorum = mode.filter("quorum"::equals).isPresent();
-        if (!quorum && !mode.flatMap(Conversions::bool).orElse(false)) {
-            return "replica";
-        }
-        boolean listed = cluster.sync()
-                .map(Versioned::value)
-                .filter(sync -> sync.leader().isPresent() && sync.lists(member.name()))
-                .isPresent();
-        return !listed ? "replica" : quorum ? "quorum_standby" : "sync_standby";
+        SyncSettings.Mode mode = cluster.syncMode();
+boolean listed = cluster.activeSync().filter(sync -> sync.isVoter(member.name())).isPresent();
+return listed && mode != SyncSettings.Mode.OFF ? mode.standbyRole() : "replica";
     }
 
     private static Optional<Object> configured(ClusterView cluster, String key) {

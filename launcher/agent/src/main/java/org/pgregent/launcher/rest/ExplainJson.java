@@ -43,10 +43,21 @@ final class ExplainJson {
             last.node()
                     .runningTask()
                     .ifPresent(task -> json.put("task", task.kind().name()));
-            json.put("guard_armed", last.node().guard().isArmed());
+            last.cluster().bindingSync(last.settings()).ifPresent(key -> json.put("synchronous", synchronous(key, node.postgres().sync()))); json.put("guard_armed", last.node().guard().isArmed());
         });
         turnovers.forEach((kind, turnover) -> json.put("last_" + kind.word(), turnover(turnover)));
         json.put("changes", changes(changes));
+        return json;
+    }
+
+    private static Map<String, Object> synchronous(SyncView key, SyncState state) {
+        Map<String, Object> json = key.fields();
+        json.put("commits_wait_for", state.names().toString());
+        json.put("waiting_commits", state.waitingCommits());
+        json.put("not_streaming", state.names().standbys().stream()
+                .filter(name -> state.senders().stream().noneMatch(sender -> sender.name().equalsIgnoreCase(name))).toList());
+        json.put("clients_refused", state.clientsHeld());
+        json.put("fresh_copy", state.freshCopy());
         return json;
     }
 

@@ -21,7 +21,7 @@ final class FreshLook {
     private final StatusBoard board;
     private final Clock clock;
     private Optional<PostgresView> last = Optional.empty();
-    private long lastNanos;
+    private long beganNanos; private long lastNanos;
 
     FreshLook(Postgres postgres, StatusBoard board, Clock clock) {
         this.postgres = postgres;
@@ -37,10 +37,25 @@ final class FreshLook {
         if (pass.isPresent()) {
             return pass.get().node().postgres();
         }
-        last = Optional.of(postgres.observe(TIMEOUT));
+        return lookNow(); }
+
+private PostgresView lookNow() { beganNanos = clock.monotonicNanos(); last = Optional.of(postgres.observe(TIMEOUT));
         // Counted from the end: what took a second to see is as fresh as it gets.
         lastNanos = clock.monotonicNanos();
         return last.get();
+    }
+
+    /** A vote in quorum mode must not be older than the question: the primary may have acknowledged a commit in between. */
+    PostgresView lookForAVote() {
+        long asked = clock.monotonicNanos();
+        boolean votes = board.last()
+                .filter(pass -> pass.settings().sync().isOn() || !pass.cluster().reachable())
+                .isPresent();
+        return votes ? lookBegunAfter(asked) : look();
+    }
+
+    private synchronized PostgresView lookBegunAfter(long asked) {
+        return last.isPresent() && beganNanos - asked > 0 ? last.get() : lookNow();
     }
 
     private boolean isRecent(long nanos) {

@@ -161,8 +161,7 @@ public final class HandoverApi {
                 412,
                 "leader name does not match");
         String notPossible = kind.word + " is not possible: ";
-        boolean synchronous = isSynchronous(cluster);
-        List<String> synced = synced(cluster);
+        boolean synchronous = cluster.syncMode() == SyncSettings.Mode.ON; Set<String> synced = cluster.sync().map(sync -> sync.value().voters()).orElseGet(TreeSet::new);
         if (request.candidate().isPresent()) {
             String candidate = request.candidate().get();
             refuseIf(
@@ -208,17 +207,7 @@ public final class HandoverApi {
         return cluster.leader().map(leader -> leader.name().value());
     }
 
-    /** The mode that names its standbys one by one; in quorum mode all are equal. */
-    private static boolean isSynchronous(ClusterView cluster) {
-        return cluster.config()
-                .map(config -> config.value().document().get("synchronous_mode"))
-                .flatMap(Conversions::bool)
-                .orElse(false);
-    }
-
-    private static List<String> synced(ClusterView cluster) {
-        return cluster.sync().map(sync -> sync.value().standbys()).orElse(List.of());
-    }
+    
 
     /** The agents' work, seen from outside. */
     private Reply await(Kind kind, FailoverRequest order, ClusterView before, Settings settings)

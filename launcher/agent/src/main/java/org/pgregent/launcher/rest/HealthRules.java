@@ -11,8 +11,8 @@ import org.pgregent.core.model.Tags;
 /**
  * Which health check is answered with 200, which with 503. Pure.
  *
- * <p>A path is matched by what it contains, the first match counts; load balancers in the field rely on it. Synchronous modes
- * and standby clusters come with later versions: no node is a synchronous standby or a standby leader here.
+ * <p>A path is matched by what it contains, the first match counts; load balancers in the field rely on it. Standby clusters
+ * come with a later version: no node is a standby leader here.
  */
 final class HealthRules {
 
@@ -32,8 +32,7 @@ final class HealthRules {
                 || path.isEmpty()
                 || path.contains("master")
                 || path.contains("primary")
-                || path.contains("read-write")) {
-            return code(isLeader(node));
+                || path.contains("read-write")) { return code(takesClients(node));
         }
         return code(matches(path, query, node) && tagsMatch(query, node));
     }
@@ -43,14 +42,17 @@ final class HealthRules {
             return isReplica(query, node);
         }
         if (path.contains("read-only") && !path.contains("sync") && !path.contains("quorum")) {
-            return isLeader(node) || isReplica(query, node);
+            return takesClients(node) || isReplica(query, node);
         }
         if (path.contains("health")) {
             return node.isRunning();
         }
-        return switch (path) {
-            case "/async", "/asynchronous" -> isReplica(query, node);
-            case "/read-only-quorum", "/read-only-sync", "/read-only-synchronous" -> isLeader(node);
+        boolean synchronous = node.sync().isSynchronous(); boolean ofQuorum = node.sync().isOfQuorum(); return switch (path) {
+            case "/sync", "/synchronous" -> synchronous && isReplica(query, node);
+case "/quorum" -> ofQuorum && isReplica(query, node);
+case "/async", "/asynchronous" -> !synchronous && !ofQuorum && isReplica(query, node);
+case "/read-only-sync", "/read-only-synchronous" -> takesClients(node) || synchronous && isReplica(query, node);
+case "/read-only-quorum" -> takesClients(node) || ofQuorum && isReplica(query, node);
             default -> false;
         };
     }
@@ -63,7 +65,9 @@ final class HealthRules {
         return node.lock();
     }
 
-    private static boolean isReplica(Map<String, String> query, NodeStatus node) {
+    private static boolean takesClients(NodeStatus node) { return isLeader(node) && !node.sync().holdsClients(); }
+
+private static boolean isReplica(Map<String, String> query, NodeStatus node) {
         boolean standby = node.role() == Role.REPLICA && node.isRunning();
         boolean wantedState = Optional.ofNullable(query.get("replication_state"))
                 .map(node.postgres().replicationState().orElse("")::equals)

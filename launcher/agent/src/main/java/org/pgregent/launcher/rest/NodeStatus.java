@@ -52,7 +52,7 @@ public record NodeStatus(
         Lsn optime,
         long maximumLag,
         boolean alive,
-        boolean unguarded,
+        boolean unguarded, SyncStatus sync,
         Optional<RestartPlan> plannedRestart) {
 
     /**
@@ -99,36 +99,21 @@ public record NodeStatus(
                                 || p.node().postgres().dataDir() == DataDir.INACCESSIBLE
                                 || isBarred(p))
                         .orElse(false),
-                pass.flatMap(p -> p.decision().memory().restart().planned()));
+                SyncStatus.of(pass, postgres, fresh), pass.flatMap(p -> p.decision().memory().restart().planned()));
     }
 
     private static String state(Optional<Pass> pass, PostgresView postgres) {
         if (postgres.process() == Process.RUNNING && postgres.role().isEmpty()) {
             return "unknown";
         }
-        return pass.map(p -> MemberFields.state(with(p.node(), postgres)))
+        return pass.map(p -> MemberFields.state(p.node().with(p.node().tags(), postgres)))
                 .orElse(
                         postgres.process() == Process.RUNNING
                                 ? "running"
                                 : postgres.isStopped() ? "stopped" : "starting");
     }
 
-    private static NodeView with(NodeView node, PostgresView postgres) {
-        return new NodeView(
-                node.name(),
-                node.tags(),
-                node.bootstrap(),
-                postgres,
-                node.lease(),
-                node.guard(),
-                node.task(),
-                node.peers(),
-                node.promotionAsked(),
-                node.claim(),
-                node.shutdownRequested(),
-                node.orders(),
-                node.membership());
-    }
+    
 
     /** By the modes that come later; a Patroni in this cluster must not leave it to this node then. */
     private static boolean isBarred(Pass pass) {

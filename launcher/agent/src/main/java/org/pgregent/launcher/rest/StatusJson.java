@@ -30,7 +30,7 @@ final class StatusJson {
         json.put("role", node.role().word());
         if (node.answersSql()) {
             pg.serverVersion().ifPresent(version -> json.put("server_version", version));
-            json.put("xlog", xlog(node));
+            json.put("xlog", xlog(node)); if (node.sync().voterIn() != SyncSettings.Mode.OFF) { json.put(node.sync().voterIn().standbyRole(), true); }
             json.put("timeline", pg.wal().timeline().map(Timeline::number).orElse(null));
             if (!pg.isPrimary()) {
                 pg.replicationState().ifPresent(state -> json.put("replication_state", state));
@@ -45,8 +45,9 @@ final class StatusJson {
         if (node.unlocked()) {
             json.put("cluster_unlocked", true);
         }
-        if (node.unguarded()) {
-            // The contract's word for a node that must not be waited for in a race.
+        if (node.sync().abstains()) { json.put(SyncStatus.ABSTAINS, true); }
+if (node.unguarded() || node.sync().abstains()) {
+            // Patroni neither waits for such a node in a race, nor counts its vote.
             json.put("watchdog_failed", true);
         }
         json.put("dcs_last_seen", node.storeSeen());
