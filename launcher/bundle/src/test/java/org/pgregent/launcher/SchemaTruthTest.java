@@ -24,8 +24,8 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
 /**
- * Compares the schema, from which the reference is written, with the settings records: the default values must be equal, a key
- * that counts as used must change a record, and one that is announced for a later version must not.
+ * Compares the schema with the settings records: a key that counts as used must change a record,
+ * and one that is announced for a later version must not.
  */
 class SchemaTruthTest {
 
@@ -162,28 +162,6 @@ class SchemaTruthTest {
             case MAP, SECTION -> Map.of("some", "else");
             case ANY -> "else";
         };
-    }
-
-    @Test
-    void theDefaultItNamesIsTheOneThatHolds() throws Exception {
-        List<Object> least = read(LEAST);
-        List<String> wrong = new ArrayList<>();
-        for (Key key : local().filter(key -> !key.fallback().isEmpty()).toList()) {
-            boolean tag = key.path().startsWith("tags.");
-            if (!tag
-                    && !isOverTheClusters(key)
-                    && !read(with(key, fallback(key))).equals(least)) {
-                wrong.add(key.path() + ": " + key.fallback());
-            }
-        }
-        assertThat(wrong).as("keys whose default is another one").isEmpty();
-    }
-
-    /** If such a key is not set, the value from the cluster's configuration applies, not the default. */
-    private static boolean isOverTheClusters(Key key) {
-        return key.path().startsWith("postgresql.remove_data_directory")
-                || key.path().equals("postgresql.use_pg_rewind")
-                || key.path().equals("postgresql.pg_ctl_timeout");
     }
 
     @Test

@@ -74,7 +74,9 @@ public final class ClientConfig {
 
     /** Where the cluster's keys are in the store. */
     public String basePath(String scope) {
-        return ("/" + text("namespace").orElse("/service") + "/" + scope).replaceAll("/+", "/");
+        String namespace = text("namespace")
+                .orElseGet(() -> Schema.local().key("namespace").fallback());
+        return ("/" + namespace + "/" + scope).replaceAll("/+", "/");
     }
 
     /** {@code user:password} for requests that change something. */

@@ -20,10 +20,11 @@ public final class ClustersKeys {
     private static final Logger LOG = LoggerFactory.getLogger(ClustersKeys.class);
 
     private static final List<String> AT_ONCE =
-            List.of("bin_dir", "database", "krbsrvname", "use_unix_socket", "use_unix_socket_repl");
+            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.Reload.NOW);
 
     /** By these a running server and its files are found, so those of the agent's start hold until its end. */
-    private static final List<String> AT_START = List.of("bin_name", "config_base_name");
+    private static final List<String> AT_START =
+            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.Reload.RESTART);
 
     private ClustersKeys() {}
 

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.config;
 
+import static org.pgregent.launcher.config.Key.CORE_DEFAULTS;
 import static org.pgregent.launcher.config.Key.flag;
 import static org.pgregent.launcher.config.Key.key;
 import static org.pgregent.launcher.config.Key.text;
@@ -30,25 +31,25 @@ final class DynamicKeys {
         String noLeader = "this node leads no cluster that asks for it, for it comes with a later version";
         List<Draft> drafts = new ArrayList<>(List.of(
                 whole("ttl", 1, any, "seconds the leader key lives without renewal; at least 20")
-                        .or(30),
+                        .or(CORE_DEFAULTS.ttl().toSeconds()),
                 whole("loop_wait", 0, any, "seconds between two passes; at least 1")
-                        .or(10),
+                        .or(CORE_DEFAULTS.loopWait().toSeconds()),
                 whole("retry_timeout", 0, any, "seconds one pass may spend on store and PostgreSQL; at least 3")
-                        .or(10),
+                        .or(CORE_DEFAULTS.retryTimeout().toSeconds()),
                 whole("primary_race_backoff", 0, any, "seconds to wait while WAL of the old primary still arrives")
-                        .or(0),
+                        .or(CORE_DEFAULTS.primaryRaceBackoff().toSeconds()),
                 whole("maximum_lag_on_failover", 0, any, "bytes a new primary may lack")
-                        .or(1_048_576),
+                        .or(CORE_DEFAULTS.maximumLagOnFailover()),
                 whole("maximum_lag_on_syncnode", -1, any, "bytes a synchronous standby may lack")
                         .or(-1)
                         .later(),
                 whole("max_timelines_history", 0, any, "lines of history kept; 0 keeps all")
-                        .or(0),
+                        .or(CORE_DEFAULTS.maxTimelinesHistory()),
                 flag("check_timeline", "no promotion behind the cluster's timeline")
                         .or(false)
                         .none("there never is one here"),
                 whole("primary_start_timeout", 0, any, "seconds a leader may take to start before another may lead")
-                        .or(300),
+                        .or(CORE_DEFAULTS.primaryStartTimeout().toSeconds()),
                 whole("master_start_timeout", 0, any, "old name of primary_start_timeout"),
                 whole("primary_stop_timeout", 0, any, "seconds a synchronous primary may take to stop")
                         .or(0)
@@ -70,7 +71,7 @@ final class DynamicKeys {
                         .later(),
                 flag("pause", "maintenance: look, but do not touch"),
                 text("member_slots_ttl", "how long the slot of an absent member is kept")
-                        .or("30min"),
+                        .or(CORE_DEFAULTS.memberSlotsTtl().toMinutes() + "min"),
                 key(
                         Kind.MAP,
                         "slots",
@@ -89,7 +90,7 @@ final class DynamicKeys {
                                         + " create_replica_methods, restore_command, archive_cleanup_command,"
                                         + " recovery_min_apply_delay")
                         .refused(noLeader),
-                flag("postgresql.use_slots", "a slot for each member").or(true)));
+                flag("postgresql.use_slots", "a slot for each member").or(CORE_DEFAULTS.useSlots())));
         drafts.addAll(PostgresKeys.shared("postgresql"));
         drafts.forEach(Draft::reloads);
         // Of these some wait for a restart of the agents.

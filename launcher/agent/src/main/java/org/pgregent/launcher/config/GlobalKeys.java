@@ -2,6 +2,7 @@ package org.pgregent.launcher.config;
 
 import static org.pgregent.launcher.config.Key.flag;
 import static org.pgregent.launcher.config.Key.key;
+import static org.pgregent.launcher.config.Key.reloading;
 import static org.pgregent.launcher.config.Key.text;
 import static org.pgregent.launcher.config.Key.whole;
 
@@ -48,61 +49,48 @@ final class GlobalKeys {
     }
 
     private static List<Draft> log() {
-        return List.of(
+        return reloading(
                 text("log.type", "plain or json")
                         .or("plain")
                         .oneOf("plain", "json")
-                        .reloads()
                         .env(),
                 text("log.level", "least level that is logged")
                         .or("INFO")
                         .oneOf("DEBUG", "INFO", "WARN", "WARNING", "ERROR", "FATAL", "CRITICAL")
-                        .reloads()
                         .env("LOG_LEVEL", "LOGLEVEL"),
                 text("log.traceback_level", "DEBUG: stack traces only for what logs at that level")
                         .or("ERROR")
                         .oneOf("DEBUG", "ERROR")
-                        .reloads()
                         .env(),
                 key(
                                 Kind.ANY,
                                 "log.format",
                                 "a line, with Python's LogRecord fields; with json it may be a list of them")
                         .or("%(asctime)s %(levelname)s: %(message)s")
-                        .reloads()
                         .env("LOG_FORMAT", "LOGFORMAT"),
                 text("log.dateformat", "strftime format of asctime")
                         .usually("as in `2026-01-31 12:00:00,123`")
-                        .reloads()
                         .env("LOG_DATEFORMAT", "LOG_DATEFMT"),
                 key(Kind.MAP, "log.static_fields", "further constant fields, with json")
-                        .reloads()
                         .env(),
                 whole("log.max_queue_size", 1, Integer.MAX_VALUE, "lines that may wait to be written; more are lost")
                         .or(1000)
-                        .reloads()
                         .env(),
                 text("log.dir", "folder of the log file patroni.log, in place of standard error")
-                        .reloads()
                         .env(),
                 whole("log.mode", 0, 0777, "permissions of the log file, octal, such as 0640")
                         .usually("what the umask leaves")
-                        .reloads()
                         .env(),
                 whole("log.file_num", 0, Integer.MAX_VALUE, "full log files kept; with 0 the file only grows")
                         .or(4)
-                        .reloads()
                         .env(),
                 whole("log.file_size", 1, Long.MAX_VALUE, "bytes after which a log file is full")
                         .or(25_000_000)
-                        .reloads()
                         .env(),
                 key(Kind.MAP, "log.loggers", "level by name of a logger; patroni stands for all of this program")
-                        .reloads()
                         .env(),
                 flag("log.deduplicate_heartbeat_logs", "leave out a heartbeat equal to the one before, at DEBUG too")
                         .or(false)
-                        .reloads()
                         .env());
     }
 
@@ -130,29 +118,20 @@ final class GlobalKeys {
     }
 
     private static List<Draft> ctl() {
-        return List.of(
+        return reloading(
                 text("ctl.authentication.username", "user for unsafe requests to members")
                         .usually("restapi.authentication.username")
-                        .reloads()
                         .env("CTL_USERNAME"),
-                text("ctl.authentication.password", "its password")
-                        .secret()
-                        .reloads()
-                        .env("CTL_PASSWORD"),
+                text("ctl.authentication.password", "its password").secret().env("CTL_PASSWORD"),
                 flag("ctl.insecure", "regentctl does not verify the certificate of a member")
                         .or(false)
-                        .reloads()
                         .env(),
                 text("ctl.cacert", "certificates that may sign a member's, for regentctl")
                         .usually("restapi.cafile")
-                        .reloads()
                         .env(),
-                text("ctl.certfile", "own certificate").reloads().env(),
-                text("ctl.keyfile", "its key").reloads().env(),
-                text("ctl.keyfile_password", "the key's password")
-                        .secret()
-                        .reloads()
-                        .env());
+                text("ctl.certfile", "own certificate").env(),
+                text("ctl.keyfile", "its key").env(),
+                text("ctl.keyfile_password", "the key's password").secret().env());
     }
 
     private static List<Draft> watchdog() {

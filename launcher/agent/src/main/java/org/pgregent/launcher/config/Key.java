@@ -3,6 +3,12 @@ package org.pgregent.launcher.config;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Settings;
 
 /**
  * One key of the configuration: all that reading, checking, printing and the reference know of it.
@@ -36,6 +42,9 @@ public record Key(
         List<String> choices,
         List<String> variables) {
 
+    /** The core reads the cluster's configuration, so the defaults of those keys are taken from it. */
+    static final Settings CORE_DEFAULTS = Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL);
+
     /** What SIGHUP does with a changed value. */
     public enum Reload {
         /** It takes effect at once. */
@@ -68,6 +77,11 @@ public record Key(
         return path.substring(path.lastIndexOf('.') + 1);
     }
 
+    /** Empty if the value is not a whole number within the limits. */
+    Optional<Long> whole(Object value) {
+        return Conversions.integer(value, "").filter(n -> n >= least && n <= most);
+    }
+
     static Draft text(String path, String meaning) {
         return new Draft(path, Kind.TEXT, meaning);
     }
@@ -85,6 +99,11 @@ public record Key(
 
     static Draft key(Kind kind, String path, String meaning) {
         return new Draft(path, kind, meaning);
+    }
+
+    /** Keys that all take effect at a reload. */
+    static List<Draft> reloading(Draft... drafts) {
+        return Stream.of(drafts).map(Draft::reloads).toList();
     }
 
     /** A key being described; all that is not said has the most common value. */

@@ -43,24 +43,12 @@ public record LauncherConfig(
     /** Of Patroni's; it takes the first section in the order of the alphabet, and so do we. */
     public static final List<String> FOREIGN_STORES = List.of("exhibitor", "kubernetes", "raft");
 
-    private static final List<String> OVER_THE_CLUSTERS = List.of(
-            "pg_ctl_timeout",
-            "basebackup",
-            "rewind",
-            "use_pg_rewind",
-            "remove_data_directory_on_rewind_failure",
-            "remove_data_directory_on_diverged_timelines",
-            "parameters_primary",
-            "parameters_replica",
-            "pg_hba_primary",
-            "pg_hba_replica",
-            "pg_ident_primary",
-            "pg_ident_replica",
-            "callbacks",
-            "pre_promote",
-            "before_stop",
-            "create_replica_methods",
-            "create_replica_method");
+    /** Of the keys that the cluster's configuration has too, those that {@link PostgresSection} reads. */
+    private static final Set<String> IN_PG_CONFIG =
+            Set.of("parameters", "pg_hba", "pg_ident", "recovery_conf", "custom_conf");
+
+    private static final List<String> OVER_THE_CLUSTERS =
+            PostgresKeys.names(PostgresKeys.shared("postgresql"), key -> !IN_PG_CONFIG.contains(key.name()));
 
     private static final String RESERVED_NAME = "__patroni_strict_sync_replica_placeholder__";
 
@@ -123,7 +111,7 @@ public record LauncherConfig(
         }
         return new LauncherConfig(
                 scope,
-                top.text("namespace").orElse("/service"),
+                top.textOrDefault("namespace"),
                 name,
                 rest,
                 postgres.orElseThrow(),
@@ -147,7 +135,7 @@ public record LauncherConfig(
     public Optional<String> insteadOfWatchdog() {
         String mode = document.at(List.of("watchdog", "mode"))
                 .map(String::valueOf)
-                .orElse("automatic")
+                .orElse(Schema.local().key("watchdog.mode").fallback())
                 .toLowerCase(Locale.ROOT);
         boolean off = mode.startsWith("disable") || Conversions.bool(mode).equals(Optional.of(false));
         return off || !document.values().containsKey("watchdog")

@@ -43,35 +43,36 @@ public record LogConfig(
     public static final LogConfig USUAL = read(new Section("log", Map.of(), new ArrayList<>()));
 
     public static LogConfig read(Section section) {
-        boolean json = section.text("type").orElse("plain").equalsIgnoreCase("json");
+        boolean json = section.textOrDefault("type").equalsIgnoreCase("json");
         Object format = Optional.ofNullable(section.values().get("format"))
                 .filter(given -> !String.valueOf(given).isBlank())
-                .orElse(LogFormat.USUAL);
+                .orElse(section.fallback("format"));
         try {
             LogFormat.check(json, format);
         } catch (IllegalArgumentException e) {
             section.problem("format", "cannot be used: " + e.getMessage(), "correct it or leave it out");
-            format = LogFormat.USUAL;
+            format = section.fallback("format");
         }
         Optional<Path> dir = section.path("dir");
         if (dir.isPresent() && !(Files.isDirectory(dir.get()) && Files.isWritable(dir.get()))) {
             section.problem(
                     "dir", "is no folder this user may write to", "make it, and give it to whom the agent runs as");
         }
-        long mode = section.whole("mode", -1, 0, 0777);
+        OptionalInt mode =
+                section.whole("mode").stream().mapToInt(Long::intValue).findFirst();
         return new LogConfig(
                 json,
-                section.text("level").orElse("INFO"),
-                section.text("traceback_level").orElse("ERROR").equalsIgnoreCase("DEBUG"),
+                section.textOrDefault("level"),
+                section.textOrDefault("traceback_level").equalsIgnoreCase("DEBUG"),
                 format,
                 section.text("dateformat"),
                 new LinkedHashMap<>(section.section("static_fields").values()),
-                (int) section.whole("max_queue_size", 1000, 1, Integer.MAX_VALUE),
+                (int) section.wholeOrDefault("max_queue_size"),
                 dir,
-                mode < 0 ? OptionalInt.empty() : OptionalInt.of((int) mode),
-                (int) section.whole("file_num", 4, 0, Integer.MAX_VALUE),
-                section.whole("file_size", 25_000_000, 1, Long.MAX_VALUE),
+                mode,
+                (int) section.wholeOrDefault("file_num"),
+                section.wholeOrDefault("file_size"),
                 section.texts("loggers"),
-                section.flag("deduplicate_heartbeat_logs", false));
+                section.flag("deduplicate_heartbeat_logs"));
     }
 }

@@ -10,9 +10,6 @@ import java.util.regex.Pattern;
 /** Reads the format of a log line: Python's {@code %(name)s}, or the fields of JSON. */
 public final class LogFormat {
 
-    /** What holds when nothing is configured. */
-    static final String USUAL = "%(asctime)s %(levelname)s: %(message)s";
-
     private static final Pattern PLACE =
             Pattern.compile("%(?:%|\\((\\w+)\\)([-0+ #]*)(\\d{0,3})(?:\\.(\\d{1,2}))?(\\w))");
 

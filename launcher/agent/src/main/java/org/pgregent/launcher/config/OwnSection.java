@@ -23,7 +23,7 @@ public record OwnSection(Path stateDir, Duration minimumTtl, Optional<String> us
             section.problem("state_dir", "lies in the data folder " + dataDir, "name a folder outside of it");
         }
         return new OwnSection(
-                stateDir, Duration.ofSeconds(section.whole("minimum_ttl", 20, 1, 20)), section.text("user"));
+                stateDir, Duration.ofSeconds(section.wholeOrDefault("minimum_ttl")), section.text("user"));
     }
 
     /** A folder in the state folder, made if it is missing: private to this user, also if it was there before with other rights. */

@@ -1,13 +1,16 @@
 package org.pgregent.launcher.config;
 
+import static org.pgregent.launcher.config.Key.CORE_DEFAULTS;
 import static org.pgregent.launcher.config.Key.flag;
 import static org.pgregent.launcher.config.Key.key;
+import static org.pgregent.launcher.config.Key.reloading;
 import static org.pgregent.launcher.config.Key.text;
 import static org.pgregent.launcher.config.Key.whole;
 
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.pgregent.launcher.config.Key.Draft;
@@ -23,6 +26,16 @@ final class PostgresKeys {
             .toList();
 
     private PostgresKeys() {}
+
+    /** The names right below {@code postgresql} of the keys that are wanted and that this version uses. */
+    static List<String> names(List<Draft> drafts, Predicate<Key> wanted) {
+        return drafts.stream()
+                .map(Draft::build)
+                .filter(key -> key.use() == Key.Use.USED && wanted.test(key))
+                .map(key -> key.path().split("\\.")[1])
+                .distinct()
+                .toList();
+    }
 
     private static List<Draft> place() {
         return List.of(
@@ -135,40 +148,29 @@ final class PostgresKeys {
             drafts.add(use.apply(key(Kind.LIST, "pg_hba_" + role, "in place of pg_hba in that role")));
             drafts.add(use.apply(key(Kind.LIST, "pg_ident_" + role, "in place of pg_ident in that role")));
         }
-        drafts.addAll(List.of(
-                key(Kind.MAP, "recovery_conf", "settings of a standby, such as restore_command")
-                        .reloads(),
-                text("custom_conf", "file included in place of postgresql.base.conf")
-                        .reloads(),
-                key(Kind.MAP, "callbacks", "commands on_start, on_stop, on_restart, on_reload, on_role_change")
-                        .reloads(),
+        drafts.addAll(reloading(
+                key(Kind.MAP, "recovery_conf", "settings of a standby, such as restore_command"),
+                text("custom_conf", "file included in place of postgresql.base.conf"),
+                key(Kind.MAP, "callbacks", "commands on_start, on_stop, on_restart, on_reload, on_role_change"),
                 key(Kind.LIST, "create_replica_methods", "ways to clone, in order")
-                        .usually("basebackup alone")
-                        .reloads(),
-                key(Kind.LIST, "create_replica_method", "old name of create_replica_methods")
-                        .reloads(),
-                key(Kind.OPTIONS, "basebackup", "options of pg_basebackup").reloads(),
-                key(Kind.OPTIONS, "rewind", "options of pg_rewind").reloads(),
+                        .usually("basebackup alone"),
+                key(Kind.LIST, "create_replica_method", "old name of create_replica_methods"),
+                key(Kind.OPTIONS, "basebackup", "options of pg_basebackup"),
+                key(Kind.OPTIONS, "rewind", "options of pg_rewind"),
                 whole(
                                 "pg_ctl_timeout",
                                 0,
                                 86_400,
                                 "seconds to wait for a replica's start; it goes on starting after them")
-                        .or(60)
-                        .reloads(),
+                        .or(CORE_DEFAULTS.replicaStartTimeout().toSeconds()),
                 flag("use_pg_rewind", "bring an old primary back with pg_rewind")
-                        .or(false)
-                        .reloads(),
+                        .or(CORE_DEFAULTS.usePgRewind()),
                 flag("remove_data_directory_on_rewind_failure", "clone again when pg_rewind failed")
-                        .or(false)
-                        .reloads(),
+                        .or(CORE_DEFAULTS.removeDataOnRewindFailure()),
                 flag("remove_data_directory_on_diverged_timelines", "clone again when pg_rewind is not possible")
-                        .or(false)
-                        .reloads(),
-                text("pre_promote", "command run before a promotion; if it fails, another node leads")
-                        .reloads(),
-                text("before_stop", "command run before PostgreSQL is stopped, while the lease leaves time for it")
-                        .reloads()));
+                        .or(CORE_DEFAULTS.removeDataOnDivergence()),
+                text("pre_promote", "command run before a promotion; if it fails, another node leads"),
+                text("before_stop", "command run before PostgreSQL is stopped, while the lease leaves time for it")));
         drafts.forEach(draft -> draft.below(parent));
         return drafts;
     }

@@ -22,18 +22,8 @@ import org.pgregent.pg.config.PgConfig.Network;
 /** Reads the section {@code postgresql} into what the PostgreSQL module wants. */
 final class PostgresSection {
 
-    private static final Set<String> CONNECTION_KEYS = Set.of(
-            "sslmode",
-            "sslcert",
-            "sslkey",
-            "sslpassword",
-            "sslrootcert",
-            "sslcrl",
-            "sslcrldir",
-            "gssencmode",
-            "channel_binding",
-            "require_auth",
-            "sslnegotiation");
+    /** A user's other keys are connection options of libpq. */
+    private static final Set<String> LOGIN = Set.of("username", "password");
 
     /** What of its section is not handed on to the command. */
     private static final Set<String> OF_A_CUSTOM_BOOTSTRAP =
@@ -84,14 +74,14 @@ final class PostgresSection {
                     section.path("bin_dir"),
                     programs,
                     pgpass(stateDir),
-                    section.text("config_base_name").orElse("postgresql"));
+                    section.textOrDefault("config_base_name"));
             return Optional.of(new PgConfig(
                     scope,
                     name,
                     network,
                     folders,
                     new PgConfig.Authentication(superuser, replication, rewind),
-                    section.text("database").orElse("postgres"),
+                    section.textOrDefault("database"),
                     new TreeMap<>(parameters),
                     section.lines("pg_hba"),
                     section.lines("pg_ident"),
@@ -116,7 +106,7 @@ final class PostgresSection {
 
     /** The section that {@code method} names, if it has a command; else initdb does it. */
     private static Optional<PgConfig.CustomBootstrap> custom(Section bootstrap) {
-        String name = bootstrap.text("method").orElse("initdb");
+        String name = bootstrap.textOrDefault("method");
         if (name.equals("initdb")) {
             return Optional.empty();
         }
@@ -128,8 +118,8 @@ final class PostgresSection {
                     name,
                     command,
                     options,
-                    !method.flag("no_params", false),
-                    method.flag("keep_existing_recovery_conf", false),
+                    !method.flag("no_params"),
+                    method.flag("keep_existing_recovery_conf"),
                     method.texts("recovery_conf"));
         });
     }
@@ -167,18 +157,14 @@ final class PostgresSection {
         });
         HostPort reached = connect.map(a -> new HostPort(a.host(), a.port())).orElse(alone.local());
         return Optional.of(new Network(
-                hosts,
-                alone.port(),
-                reached,
-                section.flag("use_unix_socket", false),
-                section.flag("use_unix_socket_repl", false)));
+                hosts, alone.port(), reached, section.flag("use_unix_socket"), section.flag("use_unix_socket_repl")));
     }
 
     private Credentials credentials(Section user, String example) {
         String name = user.required("username", "name the user, such as " + example);
         Map<String, String> options = new LinkedHashMap<>();
         user.values().forEach((key, value) -> {
-            if (CONNECTION_KEYS.contains(key) && value != null) {
+            if (value != null && !LOGIN.contains(key) && Schema.local().describes(user.at(key))) {
                 options.put(key, Conversions.text(value));
             }
         });

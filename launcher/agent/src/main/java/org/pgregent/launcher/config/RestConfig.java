@@ -1,6 +1,7 @@
 package org.pgregent.launcher.config;
 
 import java.nio.file.Path;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -113,18 +114,17 @@ public record RestConfig(
                 connect,
                 new Rights(
                         credentials(section.section("authentication")),
-                        section.flag("allow_unauthenticated", false),
+                        section.flag("allow_unauthenticated"),
                         section.lines("allowlist"),
-                        section.flag("allowlist_include_members", false)),
+                        section.flag("allowlist_include_members")),
                 tls(section),
                 new Headers(
                         section.texts("http_extra_headers"),
                         section.texts("https_extra_headers"),
-                        choice(ServerTokens.class, section.text("server_tokens"))
-                                .orElse(ServerTokens.ORIGINAL)),
+                        choice(ServerTokens.class, section, "server_tokens")),
                 files(ctl, Optional.empty()),
-                (int) section.whole("thread_pool_size", 5, 1, 1000),
-                (int) section.whole("request_queue_size", 5, 0, 4096));
+                (int) section.wholeOrDefault("thread_pool_size"),
+                (int) section.wholeOrDefault("request_queue_size"));
     }
 
     private static Optional<String> credentials(Section login) {
@@ -138,8 +138,7 @@ public record RestConfig(
     }
 
     private static Optional<Tls> tls(Section section) {
-        ClientCertificates clients =
-                choice(ClientCertificates.class, section.text("verify_client")).orElse(ClientCertificates.NONE);
+        ClientCertificates clients = choice(ClientCertificates.class, section, "verify_client");
         Optional<Path> authorities = section.path("cafile");
         List<String> suites = section.text("ciphers").map(Ciphers::chosen).orElse(List.of());
         if (section.text("ciphers").isPresent() && suites.isEmpty()) {
@@ -175,11 +174,11 @@ public record RestConfig(
                 authorities.isPresent());
     }
 
-    /** What is none of them has been said by the schema. */
-    private static <E extends Enum<E>> Optional<E> choice(Class<E> type, Optional<String> text) {
-        return text.map(word -> word.toUpperCase(Locale.ROOT)).flatMap(word -> List.of(type.getEnumConstants()).stream()
-                .filter(value -> value.name().equals(word))
-                .findFirst());
+    /** An unknown word counts as the default here; {@link SchemaCheck} reports it. */
+    private static <E extends Enum<E>> E choice(Class<E> type, Section section, String key) {
+        String word = section.textOrDefault(key).toUpperCase(Locale.ROOT);
+        boolean known = EnumSet.allOf(type).stream().map(Enum::name).anyMatch(word::equals);
+        return Enum.valueOf(type, known ? word : section.fallback(key).toUpperCase(Locale.ROOT));
     }
 
     private static Optional<Address> address(Section section, String text) {

@@ -58,6 +58,16 @@ public final class Schema {
         return all;
     }
 
+    /** For a path that the code names: it is a bug if no key describes it. */
+    Key key(String path) {
+        return find(path).orElseThrow(() -> new IllegalArgumentException("not described: " + path));
+    }
+
+    /** Whether a key has exactly this path. */
+    boolean describes(String path) {
+        return keys.containsKey(path);
+    }
+
     /** Whether there is such a key, or keys below it. */
     public boolean knows(String path) {
         return find(path).isPresent() || isSection(path);

@@ -139,12 +139,7 @@ public final class SchemaCheck {
         boolean fits =
                 switch (key.kind()) {
                     case TEXT -> !list && !map;
-                    case WHOLE ->
-                        !list
-                                && !map
-                                && Conversions.integer(value, "")
-                                        .filter(n -> n >= key.least() && n <= key.most())
-                                        .isPresent();
+                    case WHOLE -> !list && !map && key.whole(value).isPresent();
                     case REAL -> isReal(value);
                     case FLAG -> Conversions.bool(value).isPresent();
                     case LIST -> list;

@@ -11,7 +11,7 @@ import org.pgregent.core.model.Conversions;
 
 /**
  * One mapping of the configuration. What is wrong is noted, not thrown, so that all of it can be reported together; the
- * values returned for wrong ones only serve to go on reading.
+ * values returned for wrong ones only serve to go on reading. Defaults and limits come from the {@link Key} in the {@link Schema}.
  */
 public final class Section {
 
@@ -43,7 +43,7 @@ public final class Section {
             return new Section(at(key), Map.of(), problems);
         }
         if (!(value instanceof Map<?, ?> map)) {
-            problem(key, "is not a dictionary", "write its keys indented below it");
+            wrongKind(key, Kind.MAP);
             return new Section(at(key), Map.of(), problems);
         }
         return new Section(at(key), strings(map), problems);
@@ -53,7 +53,7 @@ public final class Section {
     Optional<String> text(String key) {
         Object value = values.get(key);
         if (value instanceof Map || value instanceof List) {
-            problem(key, "is not a string", "write one text");
+            wrongKind(key, Kind.TEXT);
             return Optional.empty();
         }
         return Optional.ofNullable(value).map(Conversions::text).filter(text -> !text.isBlank());
@@ -67,25 +67,37 @@ public final class Section {
         return text.orElse("");
     }
 
-    boolean flag(String key, boolean otherwise) {
+    String textOrDefault(String key) {
+        return text(key).orElse(fallback(key));
+    }
+
+    String fallback(String key) {
+        return Schema.local().key(at(key)).fallback();
+    }
+
+    /** A flag that the schema cannot know, in a section that the user named, is off by default. */
+    boolean flag(String key) {
         Optional<String> text = text(key);
         Optional<Boolean> flag = text.flatMap(Conversions::bool);
         if (text.isPresent() && flag.isEmpty()) {
-            problem(key, "is not a boolean", "write true or false");
+            wrongKind(key, Kind.FLAG);
         }
-        return flag.orElse(otherwise);
+        return flag.orElse(Schema.local().describes(at(key)) && Boolean.parseBoolean(fallback(key)));
     }
 
-    long whole(String key, long otherwise, long least, long most) {
+    long wholeOrDefault(String key) {
+        return whole(key).orElse(Long.parseLong(fallback(key)));
+    }
+
+    Optional<Long> whole(String key) {
+        Key known = Schema.local().key(at(key));
         Optional<String> text = text(key);
-        if (text.isEmpty()) {
-            return otherwise;
+        Optional<Long> number = text.flatMap(known::whole);
+        if (text.isPresent() && number.isEmpty()) {
+            String range = "from " + known.least() + " to " + known.most();
+            problem(key, "is not an integer " + range, "correct it or leave it out");
         }
-        Optional<Long> number = Conversions.integer(text.get(), "").filter(n -> n >= least && n <= most);
-        if (number.isEmpty()) {
-            problem(key, "is not an integer from " + least + " to " + most, "correct it or leave it out");
-        }
-        return number.orElse(otherwise);
+        return number;
     }
 
     /** One that does not begin with a slash is seen from the folder that the agent was started in. */
@@ -112,7 +124,7 @@ public final class Section {
             return List.of();
         }
         if (!(value instanceof List<?> list)) {
-            problem(key, "is not a list", "write its items one a line, each after a dash");
+            wrongKind(key, Kind.LIST);
             return List.of();
         }
         List<String> lines = new ArrayList<>();
@@ -129,6 +141,10 @@ public final class Section {
             }
         });
         return texts;
+    }
+
+    private void wrongKind(String key, Kind wanted) {
+        problem(key, "is not " + wanted.contractWord(), wanted.remedy());
     }
 
     public void problem(String key, String reason, String remedy) {

@@ -28,7 +28,7 @@ public record WitnessConfig(
 
     public static boolean isAskedFor(Map<String, Object> document) throws ConfigException {
         List<String> problems = new ArrayList<>();
-        boolean asked = new Section("", document, problems).section("regent").flag("witness", false);
+        boolean asked = new Section("", document, problems).section("regent").flag("witness");
         if (!problems.isEmpty()) {
             throw new ConfigException(problems);
         }
