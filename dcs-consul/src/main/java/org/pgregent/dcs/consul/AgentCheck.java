@@ -5,6 +5,7 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import java.time.Duration;
 import java.time.format.DateTimeParseException;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -37,7 +38,7 @@ final class AgentCheck {
 
     private static void check(ConsulHttp http, ConsulSettings settings) {
         try {
-            ConsulHttp.Answer answer = http.get("/v1/agent/self", Deadline.in(ANSWER));
+            ConsulHttp.Answer answer = http.get("/v1/agent/self", DcsDeadline.in(ANSWER));
             if (answer.status() != 200) {
                 return;
             }

@@ -10,6 +10,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
@@ -46,23 +47,23 @@ final class ConsulDcs implements Dcs {
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         lastRead = prefix;
-        return keys.readAll(prefix, Deadline.in(timeout));
+        return keys.readAll(prefix, DcsDeadline.in(timeout));
     }
 
     @Override
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
-        return writer.put(key, value, expect, lease, Deadline.in(timeout));
+        return writer.put(key, value, expect, lease, DcsDeadline.in(timeout));
     }
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        return writer.delete(key, expect, Deadline.in(timeout));
+        return writer.delete(key, expect, DcsDeadline.in(timeout));
     }
 
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
-        Lease lease = sessions.grant(sessionName(), ttl, Deadline.in(timeout));
+        Lease lease = sessions.grant(sessionName(), ttl, DcsDeadline.in(timeout));
         if (!granted.getAndSet(true)) {
             AgentCheck.start(http, settings);
         }
@@ -77,12 +78,12 @@ final class ConsulDcs implements Dcs {
 
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
-        return sessions.renew(lease, Deadline.in(timeout));
+        return sessions.renew(lease, DcsDeadline.in(timeout));
     }
 
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
-        sessions.revoke(lease, Deadline.in(timeout));
+        sessions.revoke(lease, DcsDeadline.in(timeout));
     }
 
     @Override

@@ -34,6 +34,7 @@ import org.apache.http.impl.client.CloseableHttpClient;
 import org.apache.http.message.BasicHttpResponse;
 import org.apache.http.protocol.HttpContext;
 import org.apache.http.util.EntityUtils;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
@@ -79,7 +80,7 @@ final class ConsulHttp implements AutoCloseable {
     }
 
     /** With Ecwid's client, which has no other way out than this one. */
-    <T> T ask(Question<T> question, Deadline deadline) throws DcsException {
+    <T> T ask(Question<T> question, DcsDeadline deadline) throws DcsException {
         Carrier carrier = new Carrier(deadline);
         String host =
                 settings.address().getScheme() + "://" + settings.address().getHost();
@@ -100,12 +101,12 @@ final class ConsulHttp implements AutoCloseable {
     }
 
     /** The answer, whatever its status. */
-    Answer put(String path, String json, Deadline deadline) throws DcsException {
+    Answer put(String path, String json, DcsDeadline deadline) throws DcsException {
         return send("PUT", uri(path), BodyPublishers.ofString(json), deadline);
     }
 
     /** The answer, whatever its status. */
-    Answer get(String path, Deadline deadline) throws DcsException {
+    Answer get(String path, DcsDeadline deadline) throws DcsException {
         return send("GET", uri(path), BodyPublishers.noBody(), deadline);
     }
 
@@ -127,7 +128,7 @@ final class ConsulHttp implements AutoCloseable {
         return URI.create(settings.address() + path + dc);
     }
 
-    private Answer send(String method, URI uri, BodyPublisher body, Deadline deadline) throws DcsException {
+    private Answer send(String method, URI uri, BodyPublisher body, DcsDeadline deadline) throws DcsException {
         boolean changes = !method.equals("GET");
         if (closed) {
             throw new DcsUnavailableException("the connection to Consul was closed");
@@ -195,10 +196,10 @@ final class ConsulHttp implements AutoCloseable {
 
     /** What Ecwid's client takes for an HTTP client of its kind. For one call. */
     private final class Carrier extends CloseableHttpClient {
-        private final Deadline deadline;
+        private final DcsDeadline deadline;
         private boolean changes;
 
-        Carrier(Deadline deadline) {
+        Carrier(DcsDeadline deadline) {
             this.deadline = deadline;
         }
 

@@ -4,6 +4,7 @@ import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import java.time.Duration;
 import java.util.stream.Stream;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.Service;
@@ -28,7 +29,7 @@ final class ConsulServices implements ServiceRegistry {
     @Override
     public void register(Service service, Duration timeout) throws DcsException {
         ConsulHttp.Answer answer =
-                http.put("/v1/agent/service/register", json(service).toString(), Deadline.in(timeout));
+                http.put("/v1/agent/service/register", json(service).toString(), DcsDeadline.in(timeout));
         if (answer.status() == 400 && answer.body().contains("TLSServerName")) {
             throw new DcsRefusedException(section + ".service_check_tls_server_name is not known to this Consul ("
                     + answer.body().strip() + "); leave it out, or use Consul 1.9 or newer");
@@ -63,7 +64,7 @@ final class ConsulServices implements ServiceRegistry {
     @Override
     public void deregister(String id, Duration timeout) throws DcsException {
         try {
-            http.ask(client -> client.agentServiceDeregister(ConsulHttp.encoded(id)), Deadline.in(timeout));
+            http.ask(client -> client.agentServiceDeregister(ConsulHttp.encoded(id)), DcsDeadline.in(timeout));
         } catch (DcsRefusedException e) {
             // Newer agents say so with 404.
             if (!String.valueOf(e.getMessage()).contains("Unknown service")) {

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -117,7 +118,7 @@ final class FolderWatch {
                     case STALE -> ConsistencyMode.STALE;
                 });
         return http.ask(
-                client -> client.getKVBinaryValues(ConsulHttp.encoded(folder), query.build()), Deadline.in(ANSWER));
+                client -> client.getKVBinaryValues(ConsulHttp.encoded(folder), query.build()), DcsDeadline.in(ANSWER));
     }
 
     private Map<String, Long> versions(@Nullable List<GetBinaryValue> values) {

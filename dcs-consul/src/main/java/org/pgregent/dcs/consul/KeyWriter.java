@@ -7,6 +7,7 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import java.util.Base64;
 import java.util.Optional;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -40,7 +41,7 @@ final class KeyWriter {
         this.keys = keys;
     }
 
-    WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Deadline deadline)
+    WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, DcsDeadline deadline)
             throws DcsException {
         if (value.length > VALUE_BYTES_MAX) {
             throw new DcsRefusedException("the value of " + key + " has " + value.length + " bytes, Consul takes "
@@ -55,7 +56,7 @@ final class KeyWriter {
         return run(key, expect, operations, deadline);
     }
 
-    WriteResult delete(String key, Expect expect, Deadline deadline) throws DcsException {
+    WriteResult delete(String key, Expect expect, DcsDeadline deadline) throws DcsException {
         JsonArray operations = checked(key, expect);
         operations.add(operation("delete", key));
         return run(key, expect, operations, deadline);
@@ -94,7 +95,7 @@ final class KeyWriter {
         return operation;
     }
 
-    private WriteResult run(String key, Expect expect, JsonArray operations, Deadline deadline) throws DcsException {
+    private WriteResult run(String key, Expect expect, JsonArray operations, DcsDeadline deadline) throws DcsException {
         ConsulHttp.Answer answer = http.put("/v1/txn", operations.toString(), deadline);
         if (answer.status() != 200 && answer.status() != 409) {
             throw http.answers().failure(answer.status(), answer.body(), true);
@@ -128,7 +129,7 @@ final class KeyWriter {
     }
 
     /** A transaction with an error is undone as a whole. */
-    private WriteResult notWritten(String key, Expect expect, JsonElement errors, Deadline deadline)
+    private WriteResult notWritten(String key, Expect expect, JsonElement errors, DcsDeadline deadline)
             throws DcsException {
         boolean unexpected = false;
         boolean leaseGone = false;
@@ -152,7 +153,7 @@ final class KeyWriter {
         throw new DcsUnavailableException("Consul has not written " + key + ": " + errors);
     }
 
-    private Optional<Version> current(String key, Deadline deadline) throws DcsException {
+    private Optional<Version> current(String key, DcsDeadline deadline) throws DcsException {
         try {
             return keys.current(key, deadline);
         } catch (DcsUnavailableException e) {

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Version;
@@ -35,7 +36,7 @@ final class Keys {
     }
 
     /** As of one moment, not before this call: the servers' leader makes sure with a majority that it is still the leader. */
-    DcsSnapshot readAll(String prefix, Deadline deadline) throws DcsException {
+    DcsSnapshot readAll(String prefix, DcsDeadline deadline) throws DcsException {
         TreeMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
         for (GetBinaryValue value : read(inConsul(prefix) + "/", deadline)) {
             // What others made as a folder is no key.
@@ -47,14 +48,14 @@ final class Keys {
     }
 
     /** What the key is now, for a caller that expected it otherwise. */
-    Optional<Version> current(String key, Deadline deadline) throws DcsException {
+    Optional<Version> current(String key, DcsDeadline deadline) throws DcsException {
         return read(inConsul(key), deadline).stream()
                 .filter(value -> value.getKey().equals(inConsul(key)))
                 .map(value -> version(value.getModifyIndex()))
                 .findFirst();
     }
 
-    private List<GetBinaryValue> read(String prefix, Deadline deadline) throws DcsException {
+    private List<GetBinaryValue> read(String prefix, DcsDeadline deadline) throws DcsException {
         QueryParams consistent = new QueryParams(settings.datacenter().orElse(null), ConsistencyMode.CONSISTENT);
         @Nullable
         List<GetBinaryValue> values = http.ask(

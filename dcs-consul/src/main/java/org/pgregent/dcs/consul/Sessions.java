@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -48,7 +49,7 @@ final class Sessions {
         this.settings = settings;
     }
 
-    Lease grant(String name, Duration ttl, Deadline deadline) throws DcsException {
+    Lease grant(String name, Duration ttl, DcsDeadline deadline) throws DcsException {
         Duration sessionTtl = Duration.ofMillis((ttl.toMillis() + 1) / 2);
         NewSession session = new NewSession();
         session.setName(name);
@@ -91,7 +92,7 @@ final class Sessions {
         return (seconds.scale() < 1 ? seconds.setScale(1, RoundingMode.UNNECESSARY) : seconds).toPlainString() + "s";
     }
 
-    boolean renew(Lease lease, Deadline deadline) throws DcsException {
+    boolean renew(Lease lease, DcsDeadline deadline) throws DcsException {
         long before = System.nanoTime();
         if (!exists(lease, deadline)) {
             return false;
@@ -121,13 +122,13 @@ final class Sessions {
         return known == null || known.isOverdue(System.nanoTime());
     }
 
-    private boolean ended(Lease lease, Deadline deadline) throws DcsException {
+    private boolean ended(Lease lease, DcsDeadline deadline) throws DcsException {
         LOG.info("session {} was not renewed for too long to be trusted; ending it", lease.id());
         revoke(lease, deadline);
         return false;
     }
 
-    private boolean exists(Lease lease, Deadline deadline) throws DcsException {
+    private boolean exists(Lease lease, DcsDeadline deadline) throws DcsException {
         QueryParams consistent = new QueryParams(settings.datacenter().orElse(null), ConsistencyMode.CONSISTENT);
         boolean found = http.ask(client -> client.getSessionInfo(lease.id(), consistent), deadline)
                         .getValue()
@@ -138,7 +139,7 @@ final class Sessions {
         return found;
     }
 
-    void revoke(Lease lease, Deadline deadline) throws DcsException {
+    void revoke(Lease lease, DcsDeadline deadline) throws DcsException {
         http.ask(client -> client.sessionDestroy(lease.id(), inDatacenter()), deadline);
         kept.remove(lease.id());
     }

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
@@ -116,10 +117,10 @@ class ConsulAclIT {
                     "Rules",
                     "service_prefix \"main\" {policy=\"write\"} key_prefix \"service/main\" {policy=\"write\"}"
                             + " session_prefix \"\" {policy=\"write\"}");
-            assertThat(http.put("/v1/acl/policy", policy.toString(), Deadline.in(CALL))
+            assertThat(http.put("/v1/acl/policy", policy.toString(), DcsDeadline.in(CALL))
                             .status())
                     .isEqualTo(200);
-            String token = http.put("/v1/acl/token", "{\"Policies\":[{\"Name\":\"main\"}]}", Deadline.in(CALL))
+            String token = http.put("/v1/acl/token", "{\"Policies\":[{\"Name\":\"main\"}]}", DcsDeadline.in(CALL))
                     .body();
             return JsonParser.parseString(token)
                     .getAsJsonObject()

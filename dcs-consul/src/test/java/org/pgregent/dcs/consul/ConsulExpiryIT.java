@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
@@ -225,7 +226,7 @@ class ConsulExpiryIT {
                             () -> observer.readAll("/slept", CALL).get(key).isEmpty());
                     for (int i = 0; i < each; i++) {
                         plain.add(inBackground(() ->
-                                raw.put("/v1/session/renew/" + lease.id(), "", Deadline.in(ConsulServer.PATIENCE))));
+                                raw.put("/v1/session/renew/" + lease.id(), "", DcsDeadline.in(ConsulServer.PATIENCE))));
                     }
                     renewed = inBackground(() -> dcs.renew(lease, ConsulServer.PATIENCE));
                     TimeUnit.MILLISECONDS.sleep(300);

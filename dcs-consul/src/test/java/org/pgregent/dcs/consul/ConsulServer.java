@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.testkit.FreePorts;
@@ -263,7 +264,7 @@ public final class ConsulServer implements AutoCloseable {
             throw new IOException(e);
         }
         try (ConsulHttp http = new ConsulHttp(settings)) {
-            ConsulHttp.Answer answer = http.get("/v1/status/leader", Deadline.in(Duration.ofSeconds(5)));
+            ConsulHttp.Answer answer = http.get("/v1/status/leader", DcsDeadline.in(Duration.ofSeconds(5)));
             return answer.body().contains("127.0.0.1:" + ports.get(i).server + "\"");
         } catch (DcsException silent) {
             return false;

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Service;
@@ -53,7 +54,8 @@ class ConsulServicesIT {
     }
 
     private static JsonArray list(String path) throws Exception {
-        return JsonParser.parseString(http.get(path, Deadline.in(CALL)).body()).getAsJsonArray();
+        return JsonParser.parseString(http.get(path, DcsDeadline.in(CALL)).body())
+                .getAsJsonArray();
     }
 
     private static Service service(String role, String... tags) {

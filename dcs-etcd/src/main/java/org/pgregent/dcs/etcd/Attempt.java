@@ -18,6 +18,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 
 /**
@@ -39,10 +40,10 @@ final class Attempt {
         }
     };
 
-    private final Deadline deadline;
+    private final DcsDeadline deadline;
     private volatile boolean sent;
 
-    Attempt(Deadline deadline) {
+    Attempt(DcsDeadline deadline) {
         this.deadline = deadline;
     }
 
@@ -82,7 +83,7 @@ final class Attempt {
         try {
             return await(answer, unsentNanos);
         } catch (InterruptedException e) {
-            throw Deadline.interrupted(e);
+            throw DcsDeadline.interrupted(e, "etcd");
         } catch (TimeoutException e) {
             // Only a request that is taken back before it was sent is certain not to be sent.
             context.cancel(e);

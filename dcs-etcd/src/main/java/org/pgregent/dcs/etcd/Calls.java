@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -60,7 +61,7 @@ final class Calls {
      * @param what for messages, such as "read /service/main"
      * @param request may run more than once, each time with another client
      */
-    <T> T call(Kind kind, String what, Deadline deadline, Function<Client, CompletableFuture<T>> request)
+    <T> T call(Kind kind, String what, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request)
             throws DcsException, LeaseGoneException {
         return new OneCall<>(kind, what, deadline, request).run();
     }
@@ -70,7 +71,7 @@ final class Calls {
 
         private final Kind kind;
         private final String what;
-        private final Deadline deadline;
+        private final DcsDeadline deadline;
         private final Function<Client, CompletableFuture<T>> request;
         private final Set<Endpoint> tried = new HashSet<>();
         private final List<String> reasons = new ArrayList<>();
@@ -78,7 +79,7 @@ final class Calls {
         private boolean tokenRenewed;
         private boolean loginChanged;
 
-        OneCall(Kind kind, String what, Deadline deadline, Function<Client, CompletableFuture<T>> request) {
+        OneCall(Kind kind, String what, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request) {
             this.kind = kind;
             this.what = what;
             this.deadline = deadline;
@@ -214,7 +215,7 @@ final class Calls {
                 }
                 return Optional.empty();
             } catch (InterruptedException e) {
-                throw Deadline.interrupted(e);
+                throw DcsDeadline.interrupted(e, "etcd");
             }
         }
     }

@@ -7,6 +7,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
@@ -51,7 +52,7 @@ final class Connections {
     }
 
     /** The connection to use now. Every use ends with {@link Connection#release}. */
-    Connection acquire(Deadline deadline) throws DcsException {
+    Connection acquire(DcsDeadline deadline) throws DcsException {
         List<Endpoint> all = endpoints.all(deadline);
         pause(all, deadline);
         boolean changed;
@@ -77,7 +78,7 @@ final class Connections {
         return connection;
     }
 
-    private void pause(List<Endpoint> all, Deadline deadline) throws DcsException {
+    private void pause(List<Endpoint> all, DcsDeadline deadline) throws DcsException {
         long wait;
         synchronized (this) {
             Endpoint next = wanted == null ? all.get(0) : wanted;
@@ -85,7 +86,7 @@ final class Connections {
             wait = current != null || failed == null ? 0 : failed + PAUSE_NANOS - System.nanoTime();
         }
         if (wait > 0) {
-            deadline.sleep(wait);
+            deadline.sleep(wait, "etcd");
         }
     }
 
@@ -125,7 +126,7 @@ final class Connections {
 
     private Endpoint next(Endpoint server) {
         try {
-            List<Endpoint> all = endpoints.all(Deadline.in(java.time.Duration.ZERO));
+            List<Endpoint> all = endpoints.all(DcsDeadline.in(java.time.Duration.ZERO));
             return all.get((all.indexOf(server) + 1) % all.size());
         } catch (DcsException unknown) {
             return server;

@@ -11,6 +11,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import javax.naming.NamingException;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.slf4j.Logger;
@@ -39,7 +40,7 @@ final class Endpoints {
     }
 
     /** Never empty. Waits for DNS only as long as it has never answered. */
-    List<Endpoint> all(Deadline deadline) throws DcsException {
+    List<Endpoint> all(DcsDeadline deadline) throws DcsException {
         if (configured.isEmpty()) {
             awaitLookup(deadline);
         }
@@ -107,7 +108,7 @@ final class Endpoints {
         return clients;
     }
 
-    private void awaitLookup(Deadline deadline) throws DcsException {
+    private void awaitLookup(DcsDeadline deadline) throws DcsException {
         EtcdSettings.Srv srv = settings.srv().orElseThrow();
         String where = settings.section() + "." + settings.hostsKey() + " is '" + srv.domain() + "'";
         String remedy = "; add SRV records for _etcd-client._tcp." + srv.domain()
@@ -127,7 +128,7 @@ final class Endpoints {
             Throwable cause = e.getCause() == null ? e : e.getCause();
             throw new DcsUnavailableException(where + ": " + cause.getMessage() + remedy, cause);
         } catch (InterruptedException e) {
-            throw Deadline.interrupted(e);
+            throw DcsDeadline.interrupted(e, "etcd");
         }
     }
 }

@@ -16,6 +16,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
@@ -76,8 +77,8 @@ final class EtcdDcs implements Dcs {
         // The character after the slash: the end of what begins with it.
         String end = prefix + "0";
         try {
-            GetResponse answer =
-                    calls.call(Calls.Kind.READ, "read " + prefix, Deadline.in(timeout), client -> client.getKVClient()
+            GetResponse answer = calls.call(
+                    Calls.Kind.READ, "read " + prefix, DcsDeadline.in(timeout), client -> client.getKVClient()
                             .get(
                                     KeyWriter.bytes(first),
                                     GetOption.builder()
@@ -106,29 +107,29 @@ final class EtcdDcs implements Dcs {
     @Override
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
-        WriteResult result = writer.put(key, value, expect, lease, Deadline.in(timeout));
+        WriteResult result = writer.put(key, value, expect, lease, DcsDeadline.in(timeout));
         leases.mayRead(key);
         return result;
     }
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        return writer.delete(key, expect, Deadline.in(timeout));
+        return writer.delete(key, expect, DcsDeadline.in(timeout));
     }
 
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
-        return leases.grant(ttl, Deadline.in(timeout));
+        return leases.grant(ttl, DcsDeadline.in(timeout));
     }
 
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
-        return leases.renew(lease, Deadline.in(timeout));
+        return leases.renew(lease, DcsDeadline.in(timeout));
     }
 
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
-        leases.revoke(lease, Deadline.in(timeout));
+        leases.revoke(lease, DcsDeadline.in(timeout));
     }
 
     @Override

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
@@ -44,7 +45,7 @@ final class KeyWriter {
         this.calls = calls;
     }
 
-    WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Deadline deadline)
+    WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, DcsDeadline deadline)
             throws DcsException {
         PutOption.Builder option = PutOption.builder();
         lease.ifPresent(one -> option.withLeaseId(Leases.number(one)));
@@ -62,7 +63,7 @@ final class KeyWriter {
         }
     }
 
-    WriteResult delete(String key, Expect expect, Deadline deadline) throws DcsException {
+    WriteResult delete(String key, Expect expect, DcsDeadline deadline) throws DcsException {
         Op delete =
                 Op.delete(bytes(key), DeleteOption.builder().withPrevKV(true).build());
         try {
@@ -72,7 +73,7 @@ final class KeyWriter {
         }
     }
 
-    private WriteResult write(String key, Expect expect, Op write, Deadline deadline)
+    private WriteResult write(String key, Expect expect, Op write, DcsDeadline deadline)
             throws DcsException, Calls.LeaseGoneException {
         if (expect instanceof Expect.HeldBy by) {
             return writeHeld(key, Leases.number(by.lease()), write, deadline);
@@ -89,7 +90,7 @@ final class KeyWriter {
                 : new WriteResult.Conflict(current(answer).map(KeyWriter::version));
     }
 
-    private WriteResult writeHeld(String key, long lease, Op write, Deadline deadline)
+    private WriteResult writeHeld(String key, long lease, Op write, DcsDeadline deadline)
             throws DcsException, Calls.LeaseGoneException {
         long revision = lastWritten.getOrDefault(key, NEVER);
         while (true) {
@@ -109,7 +110,7 @@ final class KeyWriter {
         }
     }
 
-    private TxnResponse transact(String key, Optional<CmpTarget<?>> target, Op write, Deadline deadline)
+    private TxnResponse transact(String key, Optional<CmpTarget<?>> target, Op write, DcsDeadline deadline)
             throws DcsException, Calls.LeaseGoneException {
         return calls.call(Calls.Kind.WRITE, "write " + key, deadline, client -> {
             var transaction = client.getKVClient().txn();

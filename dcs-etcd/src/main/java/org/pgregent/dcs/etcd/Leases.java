@@ -4,6 +4,7 @@ import io.etcd.jetcd.lease.LeaseGrantResponse;
 import io.etcd.jetcd.options.GetOption;
 import java.time.Duration;
 import java.util.OptionalLong;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Lease;
@@ -51,7 +52,7 @@ final class Leases {
         return ttl.dividedBy(1000);
     }
 
-    Lease grant(Duration ttl, Deadline deadline) throws DcsException {
+    Lease grant(Duration ttl, DcsDeadline deadline) throws DcsException {
         long seconds = ttl.plusNanos(999_999_999).toSeconds();
         try {
             LeaseGrantResponse granted = calls.call(
@@ -64,7 +65,7 @@ final class Leases {
         }
     }
 
-    boolean renew(Lease lease, Deadline deadline) throws DcsException {
+    boolean renew(Lease lease, DcsDeadline deadline) throws DcsException {
         OptionalLong before = OptionalLong.empty();
         while (true) {
             OptionalLong renewedIn = keepAlive(lease, deadline);
@@ -80,7 +81,7 @@ final class Leases {
     }
 
     /** In which term the answering server was when it confirmed the renewal; empty if it knows no such lease. */
-    private OptionalLong keepAlive(Lease lease, Deadline deadline) throws DcsException {
+    private OptionalLong keepAlive(Lease lease, DcsDeadline deadline) throws DcsException {
         try {
             return OptionalLong.of(calls.call(
                             Calls.Kind.WRITE, "renew lease " + lease.id(), deadline, client -> client.getLeaseClient()
@@ -93,7 +94,7 @@ final class Leases {
     }
 
     /** As a write: that this read failed leaves open whether the lease was renewed. */
-    private long agreedTerm(Deadline deadline) throws DcsException {
+    private long agreedTerm(DcsDeadline deadline) throws DcsException {
         try {
             return calls.call(
                             Calls.Kind.WRITE,
@@ -112,7 +113,7 @@ final class Leases {
         }
     }
 
-    void revoke(Lease lease, Deadline deadline) throws DcsException {
+    void revoke(Lease lease, DcsDeadline deadline) throws DcsException {
         try {
             calls.call(Calls.Kind.WRITE, "revoke lease " + lease.id(), deadline, client -> client.getLeaseClient()
                     .revoke(number(lease)));

@@ -13,6 +13,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -69,8 +70,10 @@ final class Surroundings {
         }
         try {
             MemberListResponse list = calls.call(
-                    Calls.Kind.READ, "list etcd's members", Deadline.in(PATIENCE), client -> client.getClusterClient()
-                            .listMember());
+                    Calls.Kind.READ,
+                    "list etcd's members",
+                    DcsDeadline.in(PATIENCE),
+                    client -> client.getClusterClient().listMember());
             List<Endpoint> members = new ArrayList<>();
             list.getMembers().forEach(member -> member.getClientURIs()
                     .forEach(uri -> endpoint(uri).ifPresent(members::add)));
@@ -93,7 +96,7 @@ final class Surroundings {
 
     private void askVersion() {
         try {
-            for (Endpoint server : endpoints.all(Deadline.in(PATIENCE))) {
+            for (Endpoint server : endpoints.all(DcsDeadline.in(PATIENCE))) {
                 Optional<HttpPages.Page> page = pages.get(server, "/version", PATIENCE);
                 Matcher version = VERSION.matcher(page.map(HttpPages.Page::text).orElse(""));
                 if (version.find()) {

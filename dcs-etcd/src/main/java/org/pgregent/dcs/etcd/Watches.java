@@ -15,6 +15,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
@@ -92,7 +93,7 @@ final class Watches {
             }
             int mine = generation.incrementAndGet();
             try {
-                Connection used = connections.acquire(Deadline.in(ACQUIRE));
+                Connection used = connections.acquire(DcsDeadline.in(ACQUIRE));
                 try {
                     connection = used;
                     watcher = used.client()

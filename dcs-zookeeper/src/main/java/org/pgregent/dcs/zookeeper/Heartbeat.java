@@ -6,6 +6,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.apache.zookeeper.KeeperException.Code;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -67,13 +68,13 @@ final class Heartbeat {
     }
 
     /** Waits until a write would prove what {@link Touches} says; false at the deadline or without a connection. */
-    boolean awaitProvable(Deadline deadline) throws DcsException {
+    boolean awaitProvable(DcsDeadline deadline) throws DcsException {
         while (!deadline.isOver() && session.isConnected()) {
             long left = touches.untilProofNanos(System.nanoTime());
             if (left <= 0) {
                 return true;
             }
-            deadline.sleep(Math.min(left, interval.toNanos()));
+            deadline.sleep(Math.min(left, interval.toNanos()), "ZooKeeper");
         }
         return false;
     }

@@ -9,6 +9,7 @@ import org.apache.curator.framework.api.transaction.CuratorTransactionResult;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -43,9 +44,9 @@ final class KeyWriter {
 
     private final Session session;
     private final String key;
-    private final Deadline deadline;
+    private final DcsDeadline deadline;
 
-    KeyWriter(Session session, String key, Deadline deadline) {
+    KeyWriter(Session session, String key, DcsDeadline deadline) {
         this.session = session;
         this.key = key;
         this.deadline = deadline;
@@ -87,12 +88,13 @@ final class KeyWriter {
                 (client, answer) -> client.sync().inBackground(answer).forPath(key));
         CompletableFuture<CuratorEvent> parentData = session.send(
                 (client, answer) -> client.getData().inBackground(answer).forPath(parent));
-        session.read(deadline.await(sync));
-        CuratorEvent parentSeen = deadline.await(parentData);
+        session.read(Replies.await(deadline, sync));
+        CuratorEvent parentSeen = Replies.await(deadline, parentData);
         boolean parentThere = exists(parent, parentSeen);
         // Only now, see the class comment; Curator may hold a request back while the connection changes.
-        CuratorEvent nodeSeen = deadline.await(session.send(
-                (client, answer) -> client.checkExists().inBackground(answer).forPath(key)));
+        CuratorEvent nodeSeen = Replies.await(deadline, session.send((client, answer) -> client.checkExists()
+                .inBackground(answer)
+                .forPath(key)));
         boolean nodeThere = exists(key, nodeSeen);
         return new Seen(
                 parentThere ? parentSeen.getStat() : null,
@@ -162,7 +164,7 @@ final class KeyWriter {
                 .toList();
         List<String> missing = new ArrayList<>();
         for (int i = 0; i < all.size(); i++) {
-            if (!exists(all.get(i), deadline.await(answers.get(i)))) {
+            if (!exists(all.get(i), Replies.await(deadline, answers.get(i)))) {
                 missing.add(all.get(i));
             }
         }
@@ -175,7 +177,7 @@ final class KeyWriter {
             throw new DcsUnavailableException("nothing was written to " + key + " within "
                     + deadline.timeout().toMillis() + " ms");
         }
-        CuratorEvent event = deadline.await(session.multi(plan.operations()));
+        CuratorEvent event = Replies.await(deadline, session.multi(plan.operations()));
         Code code = session.write(event, deadline);
         return switch (code) {
             case OK -> Optional.of(lastVersion(event.getOpResults()));

@@ -14,6 +14,7 @@ import org.apache.curator.framework.api.transaction.CuratorOp;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.WatchedEvent;
 import org.apache.zookeeper.Watcher;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -177,7 +178,7 @@ final class Session {
         carrier.breakConnection();
     }
 
-    void awaitConnected(Deadline deadline) throws DcsException, SessionEndedException {
+    void awaitConnected(DcsDeadline deadline) throws DcsException, SessionEndedException {
         lock.lock();
         try {
             while (!connected) {
@@ -189,7 +190,7 @@ final class Session {
                 changed.awaitNanos(left);
             }
         } catch (InterruptedException e) {
-            throw Deadline.interrupted(e);
+            throw DcsDeadline.interrupted(e, "ZooKeeper");
         } finally {
             lock.unlock();
         }
@@ -209,7 +210,7 @@ final class Session {
         doctor.beat();
     }
 
-    private DcsException notConnected(Deadline deadline) {
+    private DcsException notConnected(DcsDeadline deadline) {
         String text = "no connection to ZooKeeper at " + settings.hosts() + " within "
                 + deadline.timeout().toMillis() + " ms"
                 + doctor.finding().map(finding -> ": " + finding.text()).orElse("");
@@ -263,7 +264,7 @@ final class Session {
     }
 
     /** The code of an answer to a write, of which a lost connection leaves open whether it happened. */
-    Code write(CuratorEvent event, Deadline deadline) throws DcsException, SessionEndedException {
+    Code write(CuratorEvent event, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (event == null) {
             throw new DcsIndeterminateException(
                     "no answer from ZooKeeper within " + deadline.timeout().toMillis() + " ms");
@@ -302,11 +303,11 @@ final class Session {
     }
 
     /** Ends the session on the server; true once it is certain that it is over. */
-    boolean end(Deadline deadline) throws DcsException {
+    boolean end(DcsDeadline deadline) throws DcsException {
         CompletableFuture<Code> answer = carrier.end();
         boolean over;
         try {
-            Code came = deadline.await(answer);
+            Code came = Replies.await(deadline, answer);
             over = came == Code.OK || (came == Code.SESSIONEXPIRED && !putDown && carrier.isEndedByServer());
         } finally {
             answer.cancel(true);

@@ -7,6 +7,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import org.apache.curator.framework.api.CuratorEvent;
 import org.apache.zookeeper.KeeperException.Code;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
@@ -20,10 +21,10 @@ final class TreeReader {
     private record Node(String path, CompletableFuture<CuratorEvent> data, CompletableFuture<CuratorEvent> children) {}
 
     private final Session session;
-    private final Deadline deadline;
+    private final DcsDeadline deadline;
     private final Map<String, DcsSnapshot.Entry> entries = new TreeMap<>();
 
-    TreeReader(Session session, Deadline deadline) {
+    TreeReader(Session session, DcsDeadline deadline) {
         this.session = session;
         this.deadline = deadline;
     }
@@ -32,15 +33,15 @@ final class TreeReader {
         session.awaitConnected(deadline);
         // Answered before the first read is sent: Curator may hold a request back while the connection changes.
         // A refusal of the barrier's own node was agreed on as well; whether ours may be read is said by ours.
-        session.read(deadline.await(session.barrier()));
-        List<Node> level = nodes(prefix, deadline.await(children(prefix)));
+        session.read(Replies.await(deadline, session.barrier()));
+        List<Node> level = nodes(prefix, Replies.await(deadline, children(prefix)));
         while (!level.isEmpty()) {
             List<Node> next = new ArrayList<>();
             for (Node node : level) {
-                CuratorEvent data = deadline.await(node.data);
+                CuratorEvent data = Replies.await(deadline, node.data);
                 if (found(node.path, data)) {
                     note(node.path, data);
-                    next.addAll(nodes(node.path, deadline.await(node.children)));
+                    next.addAll(nodes(node.path, Replies.await(deadline, node.children)));
                 }
             }
             level = next;

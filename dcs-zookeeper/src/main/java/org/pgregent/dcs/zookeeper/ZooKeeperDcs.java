@@ -10,6 +10,7 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException.Code;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -57,14 +58,14 @@ final class ZooKeeperDcs implements Dcs {
 
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         return inAnySession(deadline, session -> new TreeReader(session, deadline).read(prefix));
     }
 
     @Override
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         if (value.length > VALUE_BYTES_MAX) {
             throw new DcsRefusedException("the value of " + key + " has " + value.length + " bytes, ZooKeeper takes "
                     + VALUE_BYTES_MAX + " at most");
@@ -87,7 +88,7 @@ final class ZooKeeperDcs implements Dcs {
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         return inAnySession(deadline, session -> new KeyWriter(session, key, deadline).delete(expect));
     }
 
@@ -97,7 +98,7 @@ final class ZooKeeperDcs implements Dcs {
      */
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         if (ttl.compareTo(settings.slack().multipliedBy(2)) < 0) {
             throw new DcsRefusedException(
                     "a ttl of " + ttl.toMillis() + " ms is too short for ZooKeeper with a tick of "
@@ -110,7 +111,7 @@ final class ZooKeeperDcs implements Dcs {
                 throw new DcsUnavailableException("another grant is under way");
             }
         } catch (InterruptedException e) {
-            throw Deadline.interrupted(e);
+            throw DcsDeadline.interrupted(e, "ZooKeeper");
         }
         try {
             return granted(ttl, deadline);
@@ -119,7 +120,7 @@ final class ZooKeeperDcs implements Dcs {
         }
     }
 
-    private Lease granted(Duration ttl, Deadline deadline) throws DcsException {
+    private Lease granted(Duration ttl, DcsDeadline deadline) throws DcsException {
         long before = System.nanoTime();
         while (true) {
             Session session = sessions.toLease();
@@ -160,7 +161,7 @@ final class ZooKeeperDcs implements Dcs {
 
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         try {
             Optional<Session> session = sessions.of(lease);
             if (session.isEmpty()) {
@@ -177,13 +178,13 @@ final class ZooKeeperDcs implements Dcs {
     }
 
     /** Returns once the servers have agreed on a write of this session, sent at a moment when that is a proof of its life. */
-    private static void confirm(Session session, Deadline deadline) throws DcsException, SessionEndedException {
+    private static void confirm(Session session, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (!session.heartbeat().awaitProvable(deadline)) {
             session.awaitConnected(deadline);
             throw new DcsUnavailableException("the session was not touched steadily enough to be renewed within "
                     + deadline.timeout().toMillis() + " ms");
         }
-        Code code = session.write(deadline.await(session.barrier()), deadline);
+        Code code = session.write(Replies.await(deadline, session.barrier()), deadline);
         // Not allowed to see the root: the servers agreed on that answer as they do on any other.
         if (code != Code.OK && code != Code.NOAUTH) {
             throw new DcsIndeterminateException("ZooKeeper answers " + code + " on renewing");
@@ -192,7 +193,7 @@ final class ZooKeeperDcs implements Dcs {
 
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
-        Deadline deadline = Deadline.in(timeout);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         Optional<Session> session = sessions.of(lease);
         if (session.isEmpty()) {
             return;
@@ -230,7 +231,7 @@ final class ZooKeeperDcs implements Dcs {
     }
 
     /** What does not need the lease goes on in the next session if one ends meanwhile: it was not done then. */
-    private <T> T inAnySession(Deadline deadline, Work<T> work) throws DcsException {
+    private <T> T inAnySession(DcsDeadline deadline, Work<T> work) throws DcsException {
         while (true) {
             try {
                 return work.in(sessions.current());

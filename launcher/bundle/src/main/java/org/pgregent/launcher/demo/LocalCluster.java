@@ -255,38 +255,6 @@ public final class LocalCluster implements AutoCloseable {
         LocalProcesses.signal(signal, agents.get(node.number()).pid());
     }
 
-    /** The same to every process of its PostgreSQL. */
-    public void signalPostgres(DemoNode node, String signal) throws IOException, InterruptedException {
-        Optional<ProcessHandle> postmaster = LocalProcesses.postmaster(node.dataDir());
-        if (postmaster.isPresent()) {
-            List<ProcessHandle> children = postmaster.get().descendants().toList();
-            LocalProcesses.signal(signal, postmaster.get().pid());
-            for (ProcessHandle child : children) {
-                LocalProcesses.signal(signal, child.pid());
-            }
-        }
-    }
-
-    /** The same to those of its children whose process title has this word, such as {@code startup}. */
-    public void signalPostgresChild(DemoNode node, String word, String signal)
-            throws IOException, InterruptedException {
-        Optional<ProcessHandle> postmaster = LocalProcesses.postmaster(node.dataDir());
-        if (postmaster.isPresent()) {
-            for (ProcessHandle child : postmaster.get().children().toList()) {
-                if (LocalProcesses.title(child.pid()).contains(word)) {
-                    LocalProcesses.signal(signal, child.pid());
-                }
-            }
-        }
-    }
-
-    /** The same to its guard. */
-    public void signalGuard(DemoNode node, String signal) throws IOException, InterruptedException {
-        for (ProcessHandle process : LocalProcesses.of(node.stateDir().resolve("guard"))) {
-            LocalProcesses.signal(signal, process.pid());
-        }
-    }
-
     public Optional<Long> postmasterPid(DemoNode node) {
         return LocalProcesses.postmaster(node.dataDir()).map(ProcessHandle::pid);
     }

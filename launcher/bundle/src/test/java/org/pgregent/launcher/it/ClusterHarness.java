@@ -32,6 +32,7 @@ import org.pgregent.launcher.demo.AgentClient;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
+import org.pgregent.launcher.demo.NodeSignals;
 import org.pgregent.launcher.demo.Waits;
 
 /**
@@ -394,7 +395,7 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     public void killGuard(DemoNode node) throws IOException, InterruptedException {
-        cluster.signalGuard(node, "KILL");
+        NodeSignals.toGuard(node, "KILL");
     }
 
     public void freezeAgent(DemoNode node) throws IOException, InterruptedException {
@@ -406,19 +407,19 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     public void freezePostgres(DemoNode node) throws IOException, InterruptedException {
-        cluster.signalPostgres(node, "STOP");
+        NodeSignals.toPostgres(node, "STOP");
     }
 
     public void thawPostgres(DemoNode node) throws IOException, InterruptedException {
-        cluster.signalPostgres(node, "CONT");
+        NodeSignals.toPostgres(node, "CONT");
     }
 
     public void freezeGuard(DemoNode node) throws IOException, InterruptedException {
-        cluster.signalGuard(node, "STOP");
+        NodeSignals.toGuard(node, "STOP");
     }
 
     public void thawGuard(DemoNode node) throws IOException, InterruptedException {
-        cluster.signalGuard(node, "CONT");
+        NodeSignals.toGuard(node, "CONT");
     }
 
     /** Ends an agent with SIGTERM and returns its exit code. */

@@ -8,6 +8,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.NodeSignals;
 
 /**
  * A promotion cannot be cancelled. If it does not succeed in time, PostgreSQL must be stopped, because it could become primary at
@@ -28,14 +29,14 @@ class FailedPromotionIT {
             harness.startWriters();
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 50);
             for (DemoNode replica : replicas) {
-                harness.cluster().signalPostgresChild(replica, "startup", "STOP");
+                NodeSignals.toPostgresChild(replica, "startup", "STOP");
             }
 
             harness.killAgentAndPostgres(old);
             DemoNode hanging = awaitPromotionOn(harness, replicas);
             DemoNode other = replicas.get(0).equals(hanging) ? replicas.get(1) : replicas.get(0);
             assertThat(harness.isStandby(hanging)).isTrue();
-            harness.cluster().signalPostgresChild(other, "startup", "CONT");
+            NodeSignals.toPostgresChild(other, "startup", "CONT");
 
             DemoNode next = harness.awaitLeaderOtherThan(hanging);
             assertThat(next).isEqualTo(other);
@@ -45,7 +46,7 @@ class FailedPromotionIT {
             harness.assertOneAfterTheOther(old, next);
 
             // The frozen process has been killed, so SIGCONT has no effect, and the node follows the new leader.
-            harness.cluster().signalPostgresChild(hanging, "startup", "CONT");
+            NodeSignals.toPostgresChild(hanging, "startup", "CONT");
             harness.start(old);
             harness.awaitWhole();
             assertThat(harness.leader()).isEqualTo(next);
@@ -62,7 +63,7 @@ class FailedPromotionIT {
             harness.startWriters();
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 50);
             for (DemoNode replica : replicas) {
-                harness.cluster().signalPostgresChild(replica, "startup", "STOP");
+                NodeSignals.toPostgresChild(replica, "startup", "STOP");
             }
             harness.killAgentAndPostgres(old);
             DemoNode hanging = awaitPromotionOn(harness, replicas);
@@ -76,7 +77,7 @@ class FailedPromotionIT {
             harness.await("the one that was asked is stopped", () -> ClusterHarness.isDead(asked));
 
             for (DemoNode replica : harness.nodesBut(old)) {
-                harness.cluster().signalPostgresChild(replica, "startup", "CONT");
+                NodeSignals.toPostgresChild(replica, "startup", "CONT");
             }
             DemoNode next = harness.awaitLeaderOtherThan(old);
             harness.awaitWritesOn(next, 0);
