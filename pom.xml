@@ -148,7 +148,7 @@
   </dependencyManagement>
 
   <dependencies>
-    <!-- Marks what may be null; nobody needs it at run time. -->
+    <!-- Marks what may be null; not needed at run time. -->
     <dependency>
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
@@ -290,7 +290,7 @@
           <artifactId>maven-dependency-plugin</artifactId>
           <version>3.9.0</version>
           <executions>
-            <!-- ClassPathTest reads what whoever takes a module gets with it. -->
+            <!-- ClassPathTest reads the run-time class path of each module. -->
             <execution>
               <id>class-path-is-listed</id>
               <phase>generate-test-resources</phase>
@@ -415,7 +415,7 @@
 
   <profiles>
     <profile>
-      <!-- The Debian package; its plugin is fetched by whoever makes one. -->
+      <!-- The Debian package; its plugin is fetched only with this profile. -->
       <id>deb</id>
       <modules>
         <module>launcher/deb</module>

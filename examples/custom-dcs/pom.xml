@@ -24,7 +24,7 @@
       <artifactId>slf4j-api</artifactId>
       <scope>provided</scope>
     </dependency>
-    <!-- Annotations of the driver's; the compiler misses them, nobody else. -->
+    <!-- Annotations of the driver's; only the compiler needs them. -->
     <dependency>
       <groupId>org.checkerframework</groupId>
       <artifactId>checker-qual</artifactId>

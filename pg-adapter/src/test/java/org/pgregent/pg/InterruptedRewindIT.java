@@ -93,7 +93,7 @@ class InterruptedRewindIT {
     }
 
     @Test
-    void whenOnlyTheLastWordWasMissingItIsStarted() throws Exception {
+    void aFinishedRewindWithALeftoverNoteIsStarted() throws Exception {
         a.postgres.rewindFrom(PostgresSettings.NONE, b.upstream(), LONG);
         new DataFolder(a.dataDir(), a.config.folders().stateDir()).beginRewinding();
 

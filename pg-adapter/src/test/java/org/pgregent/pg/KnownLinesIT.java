@@ -66,7 +66,7 @@ class KnownLinesIT {
     }
 
     @Test
-    void startCopyAndRewindAreToldAsToolsKnowThem(@TempDir Path folder) throws Exception {
+    void startCopyAndRewindLogPatronisLines(@TempDir Path folder) throws Exception {
         PgConfig unlucky =
                 withUnluckyCopy(PgFixture.config(folder.resolve("b"), "b", FreePorts.take(), PgFixture.USERS), folder);
         try (PgFixture a = new PgFixture(folder, "a");

@@ -300,9 +300,8 @@ class PgPostgresIT {
         awaitReplayed(a, b);
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
         await("the stream has ended", () -> !b.view().isStreaming());
-        // If the server does not answer over the replication protocol within two seconds, the view has the older
-        // timeline from
-        // pg_control.
+        // If the server does not answer over the replication protocol within two seconds,
+        // the view has the older timeline from pg_control.
         await("the third timeline", () -> b.view().wal().timeline().equals(Optional.of(new Timeline(3))));
     }
 
@@ -587,7 +586,7 @@ class PgPostgresIT {
     }
 
     @Test
-    void saysWhoIsNotLetIn() throws Exception {
+    void namesTheUserWhoseLoginIsRefused() throws Exception {
         a.primary();
         a.sql("ALTER ROLE postgres PASSWORD 'another'");
         try (PgPostgres second = new PgPostgres(a.config)) {
@@ -603,7 +602,7 @@ class PgPostgresIT {
      * agent's login is refused, waiting does not help.
      */
     @Test
-    void stopsAgainWhatItStartedAndIsNotLetInBy() throws Exception {
+    void stopsAServerItStartedIfTheLoginIsRefused() throws Exception {
         a.primary();
         a.sql("ALTER ROLE postgres PASSWORD 'another'");
         a.postgres.stop(StopMode.FAST, LONG);

@@ -232,13 +232,13 @@ final class ConsulHttp implements AutoCloseable {
         @Override
         @Deprecated
         public org.apache.http.params.HttpParams getParams() {
-            throw new UnsupportedOperationException("of Apache's own client, and not used here");
+            throw new UnsupportedOperationException("this method of Apache's HTTP client is not supported");
         }
 
         @Override
         @Deprecated
         public org.apache.http.conn.ClientConnectionManager getConnectionManager() {
-            throw new UnsupportedOperationException("of Apache's own client, and not used here");
+            throw new UnsupportedOperationException("this method of Apache's HTTP client is not supported");
         }
     }
 }

@@ -157,7 +157,7 @@ final class KeyWriter {
         try {
             return keys.current(key, deadline);
         } catch (DcsUnavailableException e) {
-            LOG.debug("what {} is instead is not known", key, e);
+            LOG.debug("cannot read the current version of {} after a conflict", key, e);
             return Optional.empty();
         }
     }

@@ -77,7 +77,7 @@ class ConsulAclIT {
 
     /** A token needs no more rights than the documentation lists. */
     @Test
-    void theRightsOfTheContractAreEnough() throws Exception {
+    void theRightsThatPatroniNeedsAreEnough() throws Exception {
         try (Dcs dcs = with(limited())) {
             Lease lease = dcs.grant(CALL, CALL);
             assertThat(dcs.renew(lease, CALL)).isTrue();

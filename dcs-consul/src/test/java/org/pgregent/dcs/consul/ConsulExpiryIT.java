@@ -150,7 +150,7 @@ class ConsulExpiryIT {
     }
 
     @Test
-    void aNewLeaderGivesThemTheirTimeAgain() throws Exception {
+    void aNewLeaderResetsSessionTimers() throws Exception {
         int leader = consul.leader();
         int other = (leader + 1) % 3;
         try (Dcs dcs = consul.connect(other, "n1", Duration.ofSeconds(4));
@@ -172,7 +172,7 @@ class ConsulExpiryIT {
     }
 
     @Test
-    void aRestartOfAllServersGivesThemTheirTimeAgain() throws Exception {
+    void aRestartOfAllServersResetsSessionTimers() throws Exception {
         // Long enough that no session ends before all servers are killed.
         Duration ttl = Duration.ofSeconds(14);
         try (Dcs dcs = consul.connect(0, "n1", ttl)) {

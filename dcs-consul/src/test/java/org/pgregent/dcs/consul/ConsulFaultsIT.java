@@ -194,7 +194,7 @@ class ConsulFaultsIT {
     }
 
     @Test
-    void aKeyThatNobodyWantsGivesNoHint() throws Exception {
+    void anUnwatchedKeyGivesNoHint() throws Exception {
         AtomicInteger hints = new AtomicInteger();
         try (Watch watch = dcs.watch(Set.of("/quiet/a"), hints::incrementAndGet)) {
             eventually("a hint", () -> hints.get() > 0);

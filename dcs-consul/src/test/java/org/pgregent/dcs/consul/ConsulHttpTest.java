@@ -190,7 +190,7 @@ class ConsulHttpTest {
     }
 
     @Test
-    void nobodyThereMeansThatNothingHappened() {
+    void aRefusedConnectionIsUnavailable() {
         stub.stop(0);
         assertThatThrownBy(() -> dcs.put("/s/a", new byte[1], Expect.anything(), Optional.empty(), CALL))
                 .isInstanceOf(DcsUnavailableException.class)

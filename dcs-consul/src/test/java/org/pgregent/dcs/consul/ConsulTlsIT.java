@@ -103,7 +103,7 @@ class ConsulTlsIT {
     }
 
     @Test
-    void withoutOneItIsRefused() throws Exception {
+    void aClientWithoutACertificateIsRefused() throws Exception {
         try (Dcs dcs = right.connect(right.section(0), "n1", CALL)) {
             assertRefusedInTheEnd(dcs, "consul.cert", "consul.key");
         }

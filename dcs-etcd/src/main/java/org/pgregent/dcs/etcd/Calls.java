@@ -203,7 +203,7 @@ final class Calls {
                 if (answersOk(server, "/v2/machines")) {
                     return Optional.of(new DcsRefusedException(where
                             + " serves only etcd's v2 API; upgrade etcd to 3.4 or later (the cluster's keys are written anew"
-                            + " there), or name servers that are"));
+                            + " there), or name servers of such a version"));
                 }
                 if (server.tls() && answersOk(new Endpoint(server.host(), server.port(), false), "/version")) {
                     return Optional.of(new DcsRefusedException(

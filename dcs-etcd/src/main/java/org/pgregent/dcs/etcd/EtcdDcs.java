@@ -49,7 +49,7 @@ final class EtcdDcs implements Dcs {
         this.watches = new Watches(connections, watching);
         this.surroundings = new Surroundings(settings, endpoints, calls, pages, background);
         connections.afterChange(watches::connectionChanged);
-        // Not more often than the contract says, and never in a caller's time.
+        // Not more often than Patroni does, and never in a caller's time.
         long tenTtls = Math.max(1, ttl.toMillis()) * 10;
         watching.scheduleWithFixedDelay(surroundings::lookAgain, tenTtls, tenTtls, TimeUnit.MILLISECONDS);
     }

@@ -62,10 +62,10 @@ final class Failures {
                     failure, what + ": too large for etcd; raise --max-request-bytes of the servers, or store less");
         }
         if (failure.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            return refused(failure, what + ": the server does not know that; etcd 3.4 or later is needed");
+            return refused(failure, what + ": the server does not support this request; etcd 3.4 or later is needed");
         }
         if (says(failure, "too large lease TTL")) {
-            return refused(failure, what + ": longer than etcd can count; lower ttl");
+            return refused(failure, what + ": the lease is longer than etcd allows; lower ttl");
         }
         if (says(failure, "database space exceeded")) {
             return Optional.of(new DcsUnavailableException(

@@ -89,7 +89,7 @@ final class Surroundings {
         try {
             return Optional.of(Endpoint.of(uri));
         } catch (IllegalArgumentException e) {
-            LOG.debug("a member serves clients at {}, which is no use", uri, e);
+            LOG.debug("ignoring the client URL {} of an etcd member: it cannot be used", uri, e);
             return Optional.empty();
         }
     }

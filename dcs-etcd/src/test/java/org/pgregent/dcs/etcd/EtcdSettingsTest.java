@@ -80,7 +80,7 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void aUrlSaysItAll() throws Exception {
+    void aUrlGivesProtocolAddressAndLogin() throws Exception {
         EtcdSettings settings = parse(Map.of("url", "https://us%3Aer:pa%40ss+word@e1:4001/"));
         assertThat(settings.hosts()).containsExactly(new Endpoint("e1", 4001, true));
         assertThat(settings.login()).contains(new EtcdSettings.Login("us:er", "pa@ss+word"));

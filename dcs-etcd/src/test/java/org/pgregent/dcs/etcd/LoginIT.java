@@ -104,7 +104,7 @@ class LoginIT {
     }
 
     @Test
-    void aLoginNobodyWantsDoesNoHarm() throws Exception {
+    void aLoginIsHarmlessWithAuthenticationOff() throws Exception {
         try (EtcdServer open = EtcdServer.start()) {
             Map<String, Object> section = section("agent", "right");
             section.put("hosts", open.hosts());

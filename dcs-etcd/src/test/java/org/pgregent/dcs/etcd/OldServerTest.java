@@ -59,7 +59,7 @@ class OldServerTest {
     }
 
     @Test
-    void nobodyThereIsUnavailable() throws Exception {
+    void aClosedPortIsUnavailable() throws Exception {
         int free = FreePorts.take();
         try (Dcs dcs = Connected.to(section(free))) {
             assertThatThrownBy(() -> dcs.readAll("/old", Connected.CALL))
@@ -72,7 +72,7 @@ class OldServerTest {
     }
 
     @Test
-    void aNameNobodyHasIsUnavailable() throws Exception {
+    void anUnknownHostIsUnavailable() throws Exception {
         try (Dcs dcs = Connected.to(Map.of("hosts", List.of("no-such-host.invalid:2379")))) {
             assertThatThrownBy(() -> dcs.readAll("/old", Connected.CALL))
                     .isInstanceOf(DcsUnavailableException.class)

@@ -69,7 +69,7 @@ class TlsIT {
     }
 
     @Test
-    void servesWhoeverHasTheRightFiles() throws Exception {
+    void servesAClientWithValidTlsFiles() throws Exception {
         try (Dcs dcs = Connected.to(right())) {
             assertThat(Connected.put(dcs, "/tls/a", "1", Expect.anything()).written())
                     .isTrue();

@@ -283,8 +283,7 @@ public abstract class DcsContract extends DcsFaultContract {
         written(put(counters.get(0), "count", "0", Expect.absent()));
         int each = 20;
         // Without an answer a client cannot tell whether the number in the key is its own write or another client's:
-        // both write
-        // the same number.
+        // both write the same number.
         AtomicInteger unanswered = new AtomicInteger();
         List<CompletableFuture<Outcome>> runs = new ArrayList<>();
         for (Dcs dcs : counters) {
@@ -319,9 +318,8 @@ public abstract class DcsContract extends DcsFaultContract {
         AtomicInteger hints = new AtomicInteger();
         read(watching, base);
         try (Watch watch = watching.watch(Set.of(key("a"), key("b")), hints::incrementAndGet)) {
-            // A hint for an earlier write may arrive late, and the watch may not be active yet. So the writes are
-            // repeated until
-            // the first hint comes.
+            // A hint for an earlier write may arrive late, and the watch may not be active yet.
+            // So the writes are repeated until the first hint comes.
             eventually("a hint on a write", fixture.recoveryTime(), () -> {
                 put(writing, "b", "x", Expect.anything());
                 return hints.get() > 0;

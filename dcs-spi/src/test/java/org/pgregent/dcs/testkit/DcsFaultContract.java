@@ -96,9 +96,8 @@ abstract class DcsFaultContract extends DcsLeaseContract {
         if (outcome.failure().orElseThrow() instanceof DcsUnavailableException) {
             assertThat(text(other, "a")).as("said not to have happened").contains("old");
         }
-        // The delayed write may still arrive between the read and the swap. Once the swap is done, the delayed write
-        // must no
-        // longer match.
+        // The delayed write may still arrive between the read and the swap.
+        // Once the swap is done, the delayed write must no longer match.
         eventually("a swap of what was read", CALL, () -> {
             DcsSnapshot.Entry now = entry(other, "a").orElseThrow();
             assertThat(now.text()).isIn("old", "new");
@@ -126,9 +125,8 @@ abstract class DcsFaultContract extends DcsLeaseContract {
         } finally {
             fixture.thaw();
         }
-        // The former holder no longer renews its lease, so its key is deleted. Its late write must not change the next
-        // holder's
-        // key.
+        // The former holder no longer renews its lease, so its key is deleted.
+        // Its late write must not change the next holder's key.
         awaitGone(next, "a");
         Lease second = grant(next);
         written(put(next, "a", "successor", Expect.absent(), second));

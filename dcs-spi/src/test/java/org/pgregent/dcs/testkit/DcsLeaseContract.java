@@ -276,8 +276,8 @@ abstract class DcsLeaseContract extends DcsContractBase {
                 if (result.written()) {
                     winners.add(i);
                 } else if (result instanceof WriteResult.LeaseGone) {
-                    // This machine was frozen until the lease was over: no fault of the store, and no client took the
-                    // key.
+                    // This machine was frozen until the lease was over:
+                    // no fault of the store, and no client took the key.
                     leaseRanOut = true;
                     leases.set(i, grant(takers.get(i)));
                 }

@@ -161,7 +161,7 @@ final class EmbeddedPeer {
         }
     }
 
-    /** Whom it counts as voters by now; empty while it is not far enough to tell. */
+    /** The voters in this server's current view; empty until it has started far enough. */
     Set<Integer> voters() {
         QuorumPeer peer = main.peer;
         if (peer == null || peer.getQuorumVerifier() == null) {

@@ -138,8 +138,8 @@ final class KeyWriter {
             plan.set(Nodes.parent(key), seen.parent.getVersion(), seen.parentData);
         }
         if (seen.node != null) {
-            // A node cannot change the session it hangs on. One transaction replaces it, so that no client sees it
-            // missing.
+            // A node cannot change the session it hangs on.
+            // One transaction replaces it, so that no client sees it missing.
             plan.delete(key, seen.node.getVersion());
         }
         // The answer to a creation within a transaction does not tell the new version, the answer to a set does.

@@ -24,7 +24,7 @@ final class Lasting implements Runnable {
             // Several times a second, if it stays like that.
             if (!complained.equals(e.toString())) {
                 complained = e.toString();
-                LOG.warn("the session with ZooKeeper could not be looked after; trying again", e);
+                LOG.warn("a background task of the ZooKeeper session failed; trying again", e);
             }
         }
     }

@@ -81,7 +81,7 @@ final class PeerWatch {
         try {
             look();
         } catch (RuntimeException e) {
-            LOG.error("embedded ZooKeeper server {}: looking after it failed; trying again", settings.id(), e);
+            LOG.error("embedded ZooKeeper server {}: its periodic check failed; trying again", settings.id(), e);
         }
     }
 

@@ -101,7 +101,8 @@ final class QuorumMembership {
             return Start.with(stored.get());
         }
         if (stored.isPresent()) {
-            return Start.not("it was removed from the quorum, and none of the others serves to say otherwise");
+            return Start.not(
+                    "it was removed from the quorum, and no other server answers that could tell whether it was added again");
         }
         if (settings.serversVersion() > 1 && !files.hasData() && !Files.exists(files.permission())) {
             return Start.not("it has no data, and none of the others serves; since servers_version is "

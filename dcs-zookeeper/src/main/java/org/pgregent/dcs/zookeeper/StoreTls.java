@@ -120,7 +120,7 @@ final class StoreTls {
                 trustWhatIsShown(server, timeoutMs);
             }
         } catch (IOException | GeneralSecurityException e) {
-            LOG.debug("TLS to {} is not prepared; connecting will tell", server, e);
+            LOG.debug("cannot prepare TLS to {}; connecting anyway", server, e);
         }
     }
 

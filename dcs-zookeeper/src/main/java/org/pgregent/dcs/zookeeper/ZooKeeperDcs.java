@@ -143,8 +143,8 @@ final class ZooKeeperDcs implements Dcs {
                                     + " or lower ttl");
                 }
                 session.heartbeat().wanted();
-                // A session connected since this call is as fresh as the call: the leader itself has created or
-                // confirmed it.
+                // A session connected since this call is as fresh as the call:
+                // the leader itself has created or confirmed it.
                 if (session.connectedSinceNanos() - before < 0) {
                     confirm(session, deadline);
                 }
@@ -181,8 +181,9 @@ final class ZooKeeperDcs implements Dcs {
     private static void confirm(Session session, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (!session.heartbeat().awaitProvable(deadline)) {
             session.awaitConnected(deadline);
-            throw new DcsUnavailableException("the session was not touched steadily enough to be renewed within "
-                    + deadline.timeout().toMillis() + " ms");
+            throw new DcsUnavailableException(
+                    "the session's heartbeats had gaps, so its renewal was not confirmed within "
+                            + deadline.timeout().toMillis() + " ms");
         }
         Code code = session.write(Replies.await(deadline, session.barrier()), deadline);
         // Not allowed to see the root: the servers agreed on that answer as they do on any other.

@@ -65,7 +65,7 @@ record ZooKeeperSettings(
                 throw refused(
                         section + "." + own,
                         "does not go with " + section + ".embedded",
-                        "what concerns embedded servers and the way to them is set below " + section + ".embedded");
+                        "embedded servers and the connections to them are configured below " + section + ".embedded");
             }
         }
         EmbeddedSettings peer = embedded.get();

@@ -169,7 +169,7 @@ class EmbeddedEnsembleIT {
     }
 
     @Test
-    void whoDoesNotKnowTheSecretIsRefused() throws Exception {
+    void aClientWithoutTheSecretIsRefused() throws Exception {
         try (Ensemble ensemble = started(1, Optional.of(Ensemble.SECRET));
                 Dcs dcs = ensemble.connect("n1", TTL);
                 Dcs stranger = ensemble.connectAsStranger(TTL)) {

@@ -44,7 +44,7 @@ class EmbeddedTlsIT {
     }
 
     @Test
-    void theQuorumWorksInTlsAndIsClosedToWhoeverHasNoCertificate() throws Exception {
+    void theQuorumWorksInTlsAndRefusesClientsWithoutACertificate() throws Exception {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET)).withTls()) {
             ensemble.startAll();
             ensemble.awaitAllServing();

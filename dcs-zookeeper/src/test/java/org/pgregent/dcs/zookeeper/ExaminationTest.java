@@ -43,7 +43,7 @@ class ExaminationTest {
     }
 
     @Test
-    void nobodyListens() throws Exception {
+    void aClosedPortIsNamed() throws Exception {
         int nobody = FreePorts.take();
         assertThat(of(outside(nobody))).contains("127.0.0.1:" + nobody).endsWith("correct zookeeper.hosts");
         assertThat(of(embedded(nobody, Map.of())))
@@ -81,7 +81,7 @@ class ExaminationTest {
     }
 
     @Test
-    void oneServerThatMayBeWaitedForGivesHope() throws Exception {
+    void oneServerWithATemporaryFaultPreventsARefusal() throws Exception {
         ZooKeeperSettings settings = ZooKeeperSettings.parse("zookeeper", outside(FreePorts.take()), Optional.empty());
         assertThat(new Examination(settings, Optional.empty()).get().hopeless()).isFalse();
     }

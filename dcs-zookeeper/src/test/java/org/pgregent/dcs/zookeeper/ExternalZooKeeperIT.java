@@ -201,7 +201,7 @@ class ExternalZooKeeperIT {
     }
 
     @Test
-    void keysAreClosedToWhoeverTheAclsDoNotName() throws Exception {
+    void keysAreClosedToClientsOutsideTheAcls() throws Exception {
         plain();
         String digest = org.apache.zookeeper.server.auth.DigestAuthenticationProvider.generateDigest("agent:secret");
         Map<String, Object> acls = Map.of("digest:" + digest, List.of("ALL"));
@@ -268,7 +268,7 @@ class ExternalZooKeeperIT {
     }
 
     @Test
-    void whoCannotBeReachedIsNamed() throws Exception {
+    void anUnreachableServerIsNamed() throws Exception {
         plain();
         int nobody = org.pgregent.dcs.testkit.FreePorts.take();
         try (Dcs dcs = connect("127.0.0.1:" + nobody, Map.of())) {

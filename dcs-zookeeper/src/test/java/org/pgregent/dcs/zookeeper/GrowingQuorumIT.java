@@ -101,8 +101,8 @@ class GrowingQuorumIT {
                         .contains(
                                 "/it/of-three", "/it/of-four", "/it/of-five", "/it/of-three-of-five", "/it/after-all");
                 staysOut(ensemble, 3, "does not start");
-                // Server 4 does not know yet that it was removed. The others may let it connect, so that it learns
-                // that.
+                // Server 4 does not know yet that it was removed.
+                // The others may let it connect, so that it learns that.
                 staysOut(ensemble, 4, "does not start|was removed from the quorum");
                 ensemble.awaitQuorum(1, 2, 5);
             }
@@ -129,8 +129,8 @@ class GrowingQuorumIT {
                 awaitWritten(dcs, "/it/a", "1");
                 ensemble.another();
                 ensemble.another();
-                // Both new servers start at once, with a list in which they are a majority, while the old server is
-                // down.
+                // Both new servers start at once,
+                // with a list in which they are a majority, while the old server is down.
                 ensemble.kill(1);
                 for (int id = 2; id <= 3; id++) {
                     ensemble.configure(id, 2, 1, 2, 3);
@@ -212,9 +212,8 @@ class GrowingQuorumIT {
             ensemble.awaitQuorum(1, 2, 3);
             try (Dcs dcs = ensemble.connect("n1", TTL, 1, 2)) {
                 awaitWritten(dcs, "/it/a", "1");
-                // Server 1 first: it usually follows, so the others go on without an election, and the votes of the
-                // first start are the
-                // last that they sent.
+                // Server 1 first: it usually follows, so the others go on without an election,
+                // and the votes of the first start are the last that they sent.
                 for (int lost : new int[] {1, 3}) {
                     ensemble.kill(lost);
                     ensemble.loseDisk(lost);

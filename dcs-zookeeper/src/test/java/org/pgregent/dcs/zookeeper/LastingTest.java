@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Timeout;
 class LastingTest {
 
     @Test
-    void aFailureIsNotTheEnd() throws Exception {
+    void theTaskRunsAgainAfterAFailure() throws Exception {
         CountDownLatch runs = new CountDownLatch(3);
         ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
         try {

@@ -47,7 +47,7 @@ class QuorumViewTest {
 
     /** The port for plain clients would have no TLS, and would take the place of the TLS port. */
     @Test
-    void withTlsNoneHas(@TempDir Path folder) throws Exception {
+    void withTlsNoServerHasAClientPort(@TempDir Path folder) throws Exception {
         TestCertificates authority = TestCertificates.in(folder);
         TestCertificates.Issued own = authority.issue("n1", "IP:127.0.0.1");
         QuorumView view = QuorumView.parse(STORED)

@@ -28,7 +28,7 @@ class SavedSessionTest {
     }
 
     @Test
-    void isNobodyElsesToRead() throws Exception {
+    void onlyTheOwnerMayReadTheFile() throws Exception {
         SESSION.write(dir);
         SESSION.write(dir);
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(dir.resolve("zookeeper.session"))))
@@ -53,7 +53,7 @@ class SavedSessionTest {
     }
 
     @Test
-    void noneOrARuinedOneIsNone() throws Exception {
+    void aMissingOrDamagedFileGivesNoSession() throws Exception {
         assertThat(SavedSession.read(dir)).isEmpty();
         for (String ruin : new String[] {"", "zz 00 1", "1 0 1", "1 00", "1 00 x", "1 00 1 1"}) {
             Files.writeString(dir.resolve("zookeeper.session"), ruin);

@@ -71,7 +71,7 @@ class TouchesTest {
      * slack.
      */
     @Test
-    void whatIsProvenHoldsWhereTheTimeIsCounted() {
+    void aProvenRenewalHoldsOnTheLeadingServer() {
         Random random = new Random(7);
         int proofs = 0;
         for (int story = 0; story < 200; story++) {

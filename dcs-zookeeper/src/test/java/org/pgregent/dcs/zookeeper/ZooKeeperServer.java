@@ -56,9 +56,8 @@ public final class ZooKeeperServer implements AutoCloseable {
                 }
             }
         }
-        // Longer than any test freezes a server. This version of ZooKeeper does not always recover when a follower
-        // comes back
-        // that it had given up.
+        // Longer than any test freezes a server.
+        // This version of ZooKeeper does not always recover when a follower comes back that it had given up.
         with("tickTime", "500").with("initLimit", "20").with("syncLimit", "20");
         with("admin.enableServer", "false").with("4lw.commands.whitelist", "srvr,mntr");
         with("maxSessionTimeout", "300000").with("forceSync", "no");

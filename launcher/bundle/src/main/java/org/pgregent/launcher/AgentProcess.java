@@ -46,7 +46,7 @@ final class AgentProcess {
         try {
             ProgramLog.theOne().apply(log);
         } catch (IOException e) {
-            LOG.error("the log stays where it is: {}", e.getMessage());
+            LOG.error("keeping the former log destination: {}", e.getMessage());
         }
     }
 }

@@ -171,7 +171,7 @@ final class ConfigCommands {
                 Settings.from(new DynamicConfig(dynamic), config.own().minimumTtl());
         Document clusters = clusters(dynamic, origin, settings);
         Document holding = holding(config, catalog);
-        out.println("# This node: what holds of what was written, and the defaults under it. The environment wins over"
+        out.println("# This node: the configured values in effect, and the defaults. The environment wins over"
                 + " files, and both win over the cluster's section postgresql.");
         List<String> idle = EffectiveConfig.idle(document.without(FIRST_OF_CLUSTER), holding);
         if (!idle.isEmpty()) {

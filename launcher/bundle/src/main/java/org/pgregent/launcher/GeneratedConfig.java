@@ -22,7 +22,7 @@ import org.pgregent.pg.process.UnixSocketFactory;
 /** A configuration for a server that runs already, from what it says of itself. What it cannot know says FIXME. */
 final class GeneratedConfig {
 
-    /** The contract's word for what a person has to fill in. */
+    /** Patroni's word for what a person has to fill in. */
     static final String FIXME = "#FIXME";
 
     /** This node's alone; everything else that is set is the cluster's. */

@@ -55,7 +55,7 @@ import picocli.CommandLine.Spec;
             "  regent demo --kill-primary   the same, and shows what happens when the primary dies",
             "  regent --generate-sample-config node1.yml      a configuration to begin with; then edit it",
             "  regent --validate-config node1.yml             all that is wrong with it, at once",
-            "  regent --print-effective-config node1.yml      what holds in the end, and why",
+            "  regent --print-effective-config node1.yml      the values in effect, and their sources",
             "  regent node1.yml             an agent for one node",
             "",
             "A configuration (other keys are ignored, so Patroni's own files will do)",
@@ -90,7 +90,7 @@ import picocli.CommandLine.Spec;
             "Only two machines for PostgreSQL? A third agent without it keeps the quorum: no section postgresql, but",
             "  regent: {witness: true}",
             "",
-            "Ask and order: bin/regentctl, or 'regent ctl': list, switchover, restart, edit-config ... (regent ctl --help).",
+            "Manage a cluster: bin/regentctl, or 'regent ctl': list, switchover, restart, edit-config ... (regent ctl --help).",
             "Ask a running agent: curl http://10.0.0.1:8008/cluster  and, on its own host, /regent/explain for what it",
             "decided last and why. Started as root, the agent becomes the owner of the data folder, or postgres.",
             "Stop it with SIGTERM: it stops PostgreSQL and hands over, then ends with exit code 0. SIGHUP makes it read its",
@@ -126,12 +126,12 @@ public final class Main implements Callable<Integer> {
                 names = "--validate-config",
                 description =
                         "Tell all that is wrong with the configuration, one a line with key, value, reason and remedy;"
-                                + " what may be right elsewhere or later is marked (ignorable). Exit code 1 if there is any.")
+                                + " problems that depend on this host or this moment are marked (ignorable). Exit code 1 if there is any.")
         private boolean validate;
 
         @Option(
                 names = "--print-effective-config",
-                description = "Print what holds in the end, with where each value came from; secrets stay hidden.")
+                description = "Print the values in effect and the source of each; secrets stay hidden.")
         private boolean printEffective;
 
         @Option(names = "--generate-sample-config", description = "Write a configuration to begin with.")
@@ -168,7 +168,10 @@ public final class Main implements Callable<Integer> {
     @Option(names = "--reread-variables", hidden = true, description = "The variables it was read with.")
     private Path rereadVariables;
 
-    @Option(names = "--plugins", hidden = true, description = "Where the plug-ins were laid that the file names.")
+    @Option(
+            names = "--plugins",
+            hidden = true,
+            description = "The folder to which the configured plug-ins were copied.")
     private Path plugins;
 
     private boolean filesAtStart;

@@ -131,9 +131,8 @@ class ClusterInContainersIT {
         String next = whereItAnswers("/primary").get(0);
         assertThat(next).isNotEqualTo(old);
         assertThat(numbers(next, "SELECT number FROM rows")).containsAll(acknowledged);
-        // The commit waits for the only replica left, which has to follow the new primary first. On a busy machine the
-        // leader may
-        // change once more.
+        // The commit waits for the only replica left, which has to follow the new primary first.
+        // On a busy machine the leader may change once more.
         await("a row on the new primary", () -> takesRow(-1));
 
         killed.getDockerClient().startContainerCmd(killed.getContainerId()).exec();

@@ -45,7 +45,7 @@ class LostLogTest {
     }
 
     @Test
-    void linesThatNobodyTookAreFive() throws Exception {
+    void lostLinesGiveExitCodeFive() throws Exception {
         assertThat(exitCode(Redirect.PIPE)).isEqualTo(5);
     }
 

@@ -165,7 +165,7 @@ class SchemaTruthTest {
     }
 
     @Test
-    void whatIsUsedIsInARecord() throws Exception {
+    void aUsedKeyChangesARecord() throws Exception {
         List<Object> least = read(LEAST);
         List<String> idle = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.USED).toList()) {
@@ -198,13 +198,13 @@ class SchemaTruthTest {
     }
 
     @Test
-    void whatComesLaterIsInNone() throws Exception {
+    void anUnusedKeyChangesNoRecord() throws Exception {
         List<Object> least = read(LEAST);
         List<String> busy = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.LATER || key.use() == Key.Use.NONE)
                 .toList()) {
-            // A node with such a key refuses to create a cluster, so the key has an effect although it changes no
-            // record.
+            // A node with such a key refuses to create a cluster,
+            // so the key has an effect although it changes no record.
             boolean hinders = key.path().startsWith("bootstrap.post_");
             if (!hinders && !read(with(key, sample(key))).equals(least)) {
                 busy.add(key.path());

@@ -108,7 +108,7 @@ class ConfigPlanTest {
     }
 
     @Test
-    void aStandbysRecoveryIsTheAgentsButForWhatOneMaySay() {
+    void onlyPermittedRecoverySettingsComeFromTheUser() {
         Map<String, Object> own = Map.of(
                 "restore_command", "cp '%f'",
                 "recovery_min_apply_delay", "5min",

@@ -36,7 +36,7 @@ class ConnInfoTest {
     }
 
     @Test
-    void keysComeInTheContractsOrderAndOnlyThoseTheVersionKnows() {
+    void keysComeInPatronisOrderAndOnlyThoseTheVersionKnows() {
         Credentials user = new Credentials(
                 "replicator",
                 Optional.of("secret"),
@@ -71,7 +71,7 @@ class ConnInfoTest {
     }
 
     @Test
-    void whatUnlocksAKeyIsNoArgumentOfAProgram() throws Exception {
+    void sslpasswordIsNeverOnACommandLine() throws Exception {
         Credentials user = new Credentials("replicator", Optional.empty(), Map.of("sslpassword", "a=b c"));
         PgPass file = passwords(new Authentication(user, user, user));
 

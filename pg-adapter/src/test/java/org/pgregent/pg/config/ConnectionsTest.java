@@ -83,7 +83,7 @@ public class ConnectionsTest {
 
     /** The user allows clear text with {@code require_auth: ''}. */
     @Test
-    void anEmptyRequirementSendsIt() throws Exception {
+    void anEmptyRequireAuthAllowsAClearPassword() throws Exception {
         try (ServerSocket impostor = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
             CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> askForPassword(impostor));
             Credentials user = new Credentials("postgres", Optional.of("secret"), Map.of("require_auth", ""));
@@ -113,9 +113,8 @@ public class ConnectionsTest {
             out.write('R');
             out.writeInt(8);
             out.writeInt(CLEAR_PASSWORD);
-            // The client closes the connection, or sends its password: a type byte, the length including its own four
-            // bytes, and
-            // the text.
+            // The client closes the connection, or sends its password:
+            // a type byte, the length including its own four bytes, and the text.
             return in.read() < 0 ? "" : new String(in.readNBytes(in.readInt() - 4), StandardCharsets.US_ASCII);
         } catch (IOException e) {
             throw new UncheckedIOException(e);

@@ -22,7 +22,7 @@ class GucsTest {
     }
 
     @Test
-    void defaultsAreTheContracts() {
+    void defaultsArePatronis() {
         assertThat(Gucs.controlled(Map.of(), config, warnings::add))
                 .isEqualTo(new TreeMap<>(
                         new HashMap<>(Map.of(

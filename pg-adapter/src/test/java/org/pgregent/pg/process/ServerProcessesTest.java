@@ -109,7 +109,7 @@ class ServerProcessesTest {
     }
 
     @Test
-    void theLockOfWhoeverWorksInTheDataFolderStays() throws Exception {
+    void theLockFileOfALiveProcessInTheDataFolderStays() throws Exception {
         start("edb-postgres");
         try (PgProcess process = new PgProcess(
                 new Programs(Optional.empty(), Map.of()), data, config.folders().stateDir())) {

@@ -85,7 +85,7 @@ class UnixSocketTest {
     }
 
     @Test
-    void whoeverWaitsIsWokenWhenItIsClosed() throws Exception {
+    void closingWakesAWaitingThread() throws Exception {
         CompletableFuture<Integer> reading = CompletableFuture.supplyAsync(() -> {
             try {
                 return socket.getInputStream().read();
@@ -117,7 +117,7 @@ class UnixSocketTest {
     }
 
     @Test
-    void nobodyListeningIsARefusedConnection() {
+    void aSocketWithoutAListenerRefusesTheConnection() {
         assertThatThrownBy(() -> new UnixSocketFactory(folder.resolve("none").toString()).createSocket())
                 .isInstanceOf(ConnectException.class);
     }

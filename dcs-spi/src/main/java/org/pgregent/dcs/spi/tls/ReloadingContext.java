@@ -35,7 +35,7 @@ final class ReloadingContext extends SSLContextSpi {
     protected void engineInit(
             KeyManager @Nullable [] keys, TrustManager @Nullable [] trust, @Nullable SecureRandom random)
             throws KeyManagementException {
-        throw new KeyManagementException("this context is made of files");
+        throw new KeyManagementException("this SSLContext is initialized from PEM files, not by init()");
     }
 
     @Override

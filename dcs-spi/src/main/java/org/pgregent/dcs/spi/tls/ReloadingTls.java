@@ -78,7 +78,7 @@ public final class ReloadingTls {
             } catch (IOException | GeneralSecurityException e) {
                 LOG.log(
                         System.Logger.Level.WARNING,
-                        "TLS files have changed and cannot be used, going on with what they were: {0}",
+                        "TLS files have changed and cannot be used, going on with the former ones: {0}",
                         e.getMessage());
             }
         }

@@ -190,7 +190,7 @@ class ReloadingTlsTest {
     }
 
     @Test
-    void trustsNobodyElseAndNoOtherName() throws Exception {
+    void refusesOtherAuthoritiesAndOtherNames() throws Exception {
         ReloadingTls serving = ReloadingTls.of(identity(server.certificate(), server.key()));
         TestCertificates stranger = TestCertificates.in(folder.resolve("stranger"));
         assertThatThrownBy(() -> handshake(ReloadingTls.of(trusting(stranger.ca())), serving, false))

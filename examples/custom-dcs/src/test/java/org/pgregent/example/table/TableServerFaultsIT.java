@@ -200,14 +200,14 @@ class TableServerFaultsIT {
     }
 
     @Test
-    void aServerThatForgetsIsRefused() throws Exception {
+    void aServerWithoutFsyncIsRefused() throws Exception {
         server.execute("ALTER SYSTEM SET fsync = off");
         server.execute("SELECT pg_reload_conf()");
         try (Dcs dcs = connect()) {
             assertThatThrownBy(() -> {
                         while (true) {
-                            // A session that was opened before the server reloaded its configuration still has the old
-                            // setting.
+                            // A session that was opened before the server reloaded
+                            // its configuration still has the old setting.
                             readAnew();
                         }
                     })

@@ -70,7 +70,7 @@ public record ConfigDiff(
         return !(value instanceof Map<?, ?> map && map.isEmpty());
     }
 
-    /** As the contract compares: 1 is the same as "1". */
+    /** As Patroni compares: 1 is the same as "1". */
     private static boolean isSame(Optional<Object> one, Optional<Object> other) {
         return Objects.equals(one.map(String::valueOf), other.map(String::valueOf));
     }

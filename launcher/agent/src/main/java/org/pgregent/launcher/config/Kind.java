@@ -30,7 +30,7 @@ public enum Kind {
         return word;
     }
 
-    /** With an article, as the contract has it after "is not"; scripts may look for it. */
+    /** With an article, as Patroni has it after "is not"; scripts may look for it. */
     public String contractWord() {
         return contractWord;
     }

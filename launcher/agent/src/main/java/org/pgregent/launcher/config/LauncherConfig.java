@@ -131,7 +131,7 @@ public record LauncherConfig(
         return document.at(List.of("postgresql", key)).map(String::valueOf).map(Path::of);
     }
 
-    /** Who relies on a hardware watchdog shall know what there is in its place. */
+    /** If a watchdog is configured, a line for the log that says that the guard is used instead. */
     public Optional<String> insteadOfWatchdog() {
         String mode = document.at(List.of("watchdog", "mode"))
                 .map(String::valueOf)

@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 
 /**
- * What is logged, how and where to; the contract's section {@code log}.
+ * What is logged, how and where to; Patroni's section {@code log}.
  *
  * @param json one JSON object a line instead of text
  * @param tracesOnlyAtDebug stack traces are for loggers that log at DEBUG; else the error is one more part of the line
@@ -55,8 +55,7 @@ public record LogConfig(
         }
         Optional<Path> dir = section.path("dir");
         if (dir.isPresent() && !(Files.isDirectory(dir.get()) && Files.isWritable(dir.get()))) {
-            section.problem(
-                    "dir", "is no folder this user may write to", "make it, and give it to whom the agent runs as");
+            section.problem("dir", "is no folder this user may write to", "make it, and give it to the agent's user");
         }
         OptionalInt mode =
                 section.whole("mode").stream().mapToInt(Long::intValue).findFirst();

@@ -44,7 +44,7 @@ final class PostgresSection {
         }
         Optional<Path> dataDir = section.path("data_dir");
         if (dataDir.isPresent() && dataDir.get().getFileName() == null) {
-            section.problem("data_dir", "is the root of all files", "name a folder of its own");
+            section.problem("data_dir", "is the root folder", "name a folder of its own");
             return Optional.empty();
         }
         return dataDir;
@@ -172,7 +172,7 @@ final class PostgresSection {
         return new Credentials(name.isEmpty() ? example : name, user.text("password"), options);
     }
 
-    /** {@code ~/pgpass}, as the contract has it; a user without a home of its own gets it beside the agent's state. */
+    /** {@code ~/pgpass}, as Patroni has it; a user without a home of its own gets it beside the agent's state. */
     private Path pgpass(Path stateDir) {
         Path home = Path.of(System.getProperty("user.home", "/"));
         return section.path("pgpass")

@@ -142,7 +142,8 @@ public record RestConfig(
         Optional<Path> authorities = section.path("cafile");
         List<String> suites = section.text("ciphers").map(Ciphers::chosen).orElse(List.of());
         if (section.text("ciphers").isPresent() && suites.isEmpty()) {
-            section.problem("ciphers", "chooses none that this Java has", "write it as OpenSSL has it, such as HIGH");
+            section.problem(
+                    "ciphers", "matches no cipher that this Java has", "write it as OpenSSL has it, such as HIGH");
         }
         boolean none = section.text("certfile").isEmpty();
         if (clients != ClientCertificates.NONE && (none || authorities.isEmpty())) {

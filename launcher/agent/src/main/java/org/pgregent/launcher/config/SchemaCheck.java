@@ -16,7 +16,7 @@ import org.pgregent.core.model.Conversions;
 /** Holds a document against the schema: names, shapes, ranges, and what this version cannot do. */
 public final class SchemaCheck {
 
-    /** What is wrong here gives way to the default, by the contract. */
+    /** A wrong value of these keys is replaced by the default, as in Patroni. */
     private static final Set<String> WITH_DEFAULT = Set.of("restapi.server_tokens");
 
     private static final String OF_A_NEW_CLUSTER = "bootstrap.dcs.";

@@ -108,7 +108,7 @@ public final class Section {
         }
         try {
             if (text.get().startsWith("~")) {
-                problem(key, "begins with ~, which only a shell knows", "write the folder out, from / on");
+                problem(key, "begins with ~, which only a shell expands", "write the absolute path");
             }
             Path startedIn = Path.of(System.getProperty(STARTED_IN, "")).toAbsolutePath();
             return Optional.of(startedIn.resolve(text.get()).normalize());

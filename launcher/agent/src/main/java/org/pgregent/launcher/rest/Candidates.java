@@ -63,7 +63,9 @@ final class Candidates {
 
     private static String merit(MemberView member, Pass pass) {
         long lag = Eligibility.lag(Candidate.of(member), pass.cluster());
-        String merit = lag == 0 ? "it has all that the leader last told of" : "it is only " + lag + " bytes behind";
+        String merit = lag == 0
+                ? "it has all WAL up to the leader's last published position"
+                : "it is only " + lag + " bytes behind";
         // Of nodes with the same WAL the one with the highest priority leads.
         return pass.cluster().members().stream()
                 .filter(other -> other.tags().failoverPriority() > member.tags().failoverPriority()

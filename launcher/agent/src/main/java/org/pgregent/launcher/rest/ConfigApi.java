@@ -131,7 +131,7 @@ public final class ConfigApi {
                 ? Optional.empty()
                 : Optional.of(Reply.text(
                         422,
-                        "%s: comes with a later version, and this one cannot keep what it promises. Nothing was changed"
+                        "%s: comes with a later version, and this one does not support it. Nothing was changed"
                                 .formatted(String.join(", ", added))));
     }
 

@@ -9,7 +9,7 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.Timeline;
 
-/** The metrics that dashboards in the field know: names, order and descriptions are the contract's. Pure. */
+/** The metrics that dashboards in the field know: names, order and descriptions are Patroni's. Pure. */
 final class ContractMetrics {
 
     /** A state's number is its place. */

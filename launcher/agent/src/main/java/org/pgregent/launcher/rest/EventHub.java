@@ -123,7 +123,7 @@ final class EventHub implements AutoCloseable {
         void tell(String text) {
             pending.add(text);
             if (pending.size() > PENDING_MAX) {
-                leave(new IOException("it does not read what it is sent"));
+                leave(new IOException("the client does not read its events"));
             } else {
                 write();
             }
@@ -150,7 +150,7 @@ final class EventHub implements AutoCloseable {
         private void leave(Throwable why) {
             if (listeners.remove(this)) {
                 listening = listeners.size();
-                LOG.debug("a listener to events is let go: {}", why.toString());
+                LOG.debug("closing an event stream: {}", why.toString());
                 callback.failed(why);
             }
         }

@@ -21,7 +21,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Switchover and failover over REST: the checks in the contract's order, then the order itself, then the wait for what comes of
+ * Switchover and failover over REST: the checks in Patroni's order, then the order itself, then the wait for what comes of
  * it. The agents do all the rest, and check again. Safe for use by many threads; a call may take as long as a switchover.
  */
 public final class HandoverApi {

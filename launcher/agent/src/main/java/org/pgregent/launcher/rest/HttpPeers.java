@@ -47,7 +47,7 @@ public final class HttpPeers implements Peers {
     }
 
     /**
-     * The contract: agents do not verify each other's certificates. So they send no password either, which the questions asked here
+     * As in Patroni, agents do not verify each other's certificates. So they send no password either, which the questions asked here
      * do not need: it would go to whatever machine has a member's address.
      */
     private static Way way(TlsFiles shown) throws IOException {
@@ -65,7 +65,7 @@ public final class HttpPeers implements Peers {
             try {
                 way = way(shown);
             } catch (IOException e) {
-                LOG.error("members are still asked with what was configured before: {}", e.getMessage());
+                LOG.error("requests to members keep the former TLS settings: {}", e.getMessage());
             }
         }
     }

@@ -25,7 +25,7 @@ import org.pgregent.core.model.WriteRight;
  * @param tags as this node's configuration has them
  * @param publishedTags those that are shown
  * @param postgres from a look at most a moment old
- * @param state in the contract's words
+ * @param state in Patroni's words
  * @param lock this node's own view that it leads: at most until its last confirmed renewal plus ttl
  * @param storeFresh the store's view is younger than ttl
  * @param unlocked no leader is known, or the view is too old to tell

@@ -121,7 +121,6 @@ public final class OperationsApi {
     private static Reply reply(Optional<Answer> answer, int done, int refused) {
         return answer.map(a -> Reply.text(a.done() ? done : refused, a.text()))
                 .orElseGet(() -> Reply.text(
-                        503,
-                        "the agent has not answered yet; what was asked for may be in progress: look at /patroni"));
+                        503, "the agent has not answered yet; the operation may be in progress: look at /patroni"));
     }
 }

@@ -27,8 +27,7 @@ final class OwnMetrics {
     static void write(MetricsText text, Source source) {
         text.metric("pgregent_build_info", "gauge", "The version of pgregent that runs here.")
                 .sample("pgregent_build_info", "version", Agent.OWN_VERSION, "1");
-        text.metric(
-                "pgregent_decisions_total", "counter", "Decisions since the agent started, by what was to be done.");
+        text.metric("pgregent_decisions_total", "counter", "Decisions since the agent started, by action.");
         source.decisions()
                 .forEach((action, count) ->
                         text.sample("pgregent_decisions_total", "action", action, Long.toString(count)));
@@ -47,7 +46,7 @@ final class OwnMetrics {
         for (Kind kind : Kind.values()) {
             turnover(text, kind.word(), Optional.ofNullable(source.turnovers().get(kind)));
         }
-        text.gauge("pgregent_event_listeners", "Connections that are told of events.", source.listeners());
+        text.gauge("pgregent_event_listeners", "Open connections to the event stream.", source.listeners());
     }
 
     private static void loop(MetricsText text, Meter passes) {

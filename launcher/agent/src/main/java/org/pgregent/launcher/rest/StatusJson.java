@@ -15,7 +15,7 @@ import org.pgregent.core.model.Timeline;
 /** The document about this node, its fields in the order others send them. Pure. */
 final class StatusJson {
 
-    /** Lines of the log on their way out; so many are no news, by the contract. */
+    /** Up to this many queued log lines are not reported, as in Patroni. */
     private static final int USUALLY_WAITING = 2;
 
     private StatusJson() {}
@@ -46,7 +46,7 @@ final class StatusJson {
             json.put("cluster_unlocked", true);
         }
         if (node.unguarded()) {
-            // The contract's word for a node that must not be waited for in a race.
+            // Patroni's word for a node that must not be waited for in a race.
             json.put("watchdog_failed", true);
         }
         json.put("dcs_last_seen", node.storeSeen());

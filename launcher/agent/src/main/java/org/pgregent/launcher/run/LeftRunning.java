@@ -53,7 +53,7 @@ final class LeftRunning {
         }
         try {
             LOG.warn(
-                    "PostgreSQL may take writes, no guard knows until when it may, and no agent looks after it: stopping it");
+                    "PostgreSQL may take writes, but no guard has a deadline for it and no agent manages it: stopping it");
             postgres.stop(StopMode.IMMEDIATE, STOP);
         } catch (PostgresException e) {
             LOG.error("PostgreSQL could not be stopped, trying again: {}", e.getMessage());

@@ -21,7 +21,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps this node on the store's list of services, as the contract words it (5.7). Told after each pass, it only notes what is to be
+ * Keeps this node on the store's list of services, with Patroni's names and tags. Told after each pass, it only notes what is to be
  * listed; a thread of its own tells the store, at most one call at a time and always the newest.
  */
 final class ServiceRegistration implements AutoCloseable {
@@ -99,7 +99,7 @@ final class ServiceRegistration implements AutoCloseable {
         }
     }
 
-    /** @param state and {@code role} in the contract's words */
+    /** @param state and {@code role} in Patroni's words */
     void note(String state, String role, Duration ttl) {
         wish(state, role, ttl).ifPresent(this::want);
     }

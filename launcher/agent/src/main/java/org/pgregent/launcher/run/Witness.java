@@ -69,6 +69,7 @@ public final class Witness implements Work {
 
     @Override
     public void reload() {
-        LOG.warn("the configuration is not read again: restart the witness, its quorum bears it");
+        LOG.warn(
+                "the configuration is not read again: restart the witness; the quorum tolerates that while its other servers run");
     }
 }

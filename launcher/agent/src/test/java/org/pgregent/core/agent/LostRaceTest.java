@@ -40,7 +40,7 @@ class LostRaceTest {
     }
 
     @Test
-    void whoComesSecondToTheLeaderKeySaysSoAsToolsKnowIt() throws Exception {
+    void theLoserOfTheLeaderKeyLogsPatronisLine() throws Exception {
         ClusterLayout layout = new ClusterLayout("/service/main");
         MemoryDcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
         dcs.put(layout.leader(), "n2".getBytes(StandardCharsets.UTF_8), Expect.absent(), Optional.empty(), CALL);

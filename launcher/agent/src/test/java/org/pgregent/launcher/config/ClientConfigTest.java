@@ -24,7 +24,7 @@ class ClientConfigTest {
         "a, etcd, a:2379,",
         "etcd3://[::1]:3, etcd3, [::1]:3,"
     })
-    void aStoreIsNamedInOneWord(String text, String scheme, String server, String namespace) throws ConfigException {
+    void aStoreIsNamedByAUrl(String text, String scheme, String server, String namespace) throws ConfigException {
         StoreUrl url = StoreUrl.parse(text);
         assertThat(url.scheme()).isEqualTo(scheme);
         assertThat(url.server()).hasToString(server);

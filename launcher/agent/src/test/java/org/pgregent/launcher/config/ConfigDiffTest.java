@@ -38,7 +38,7 @@ class ConfigDiffTest {
     }
 
     @Test
-    void whatCanTakesEffect() {
+    void aReloadableKeyTakesEffect() {
         ConfigDiff diff = diff(Map.of(
                 "tags", Map.of("nofailover", true, "rack", 8, "clonefrom", true),
                 "log", Map.of("level", "DEBUG", "loggers", Map.of("a.b", "INFO")),
@@ -82,7 +82,7 @@ class ConfigDiffTest {
     }
 
     @Test
-    void whatCannotWaitsAndTheOldValueStaysInForce() {
+    void aKeyThatNeedsARestartKeepsItsOldValue() {
         ConfigDiff diff = diff(Map.of(
                 "scope", "other",
                 "mystore", Map.of("url", "x"),
@@ -119,7 +119,7 @@ class ConfigDiffTest {
     }
 
     @Test
-    void whatNothingHereActsOnNeedsNoRestartAndIsNotInForceEither() {
+    void anUnusedKeyNeedsNoRestartAndHasNoEffect() {
         ConfigDiff diff = diff(Map.of("thread_pool_size", 9, "watchdog", Map.of("device", "/dev/x")));
 
         assertThat(diff.idle()).containsExactlyInAnyOrder("thread_pool_size", "watchdog.device");

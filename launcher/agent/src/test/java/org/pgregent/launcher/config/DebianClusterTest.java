@@ -37,7 +37,7 @@ class DebianClusterTest {
     }
 
     @Test
-    void othersAreNobodysBusiness() throws IOException {
+    void otherFoldersGetNoWarning() throws IOException {
         assertThat(DebianCluster.alsoStarts(all, folder, Optional.empty())).isEmpty();
         assertThat(DebianCluster.alsoStarts(folder.resolve("nothing"), data, Optional.empty()))
                 .isEmpty();

@@ -244,7 +244,7 @@ class LauncherConfigTest {
     }
 
     @Test
-    void whoConfiguresAWatchdogHearsOfTheGuard() throws ConfigException, IOException {
+    void aWatchdogSectionGetsAHintAboutTheGuard() throws ConfigException, IOException {
         for (String section : List.of("{device: /dev/else}", "{mode: automatic}", "{mode: auto}")) {
             assertThat(read(LEAST + "watchdog: " + section + "\n", Map.of()).insteadOfWatchdog())
                     .as(section)

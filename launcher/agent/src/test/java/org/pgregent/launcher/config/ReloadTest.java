@@ -86,7 +86,7 @@ class ReloadTest {
     }
 
     @Test
-    void aBrokenOneIsRefusedAsAWhole() {
+    void anInvalidConfigurationIsRefusedAsAWhole() {
         file = START.with(Map.of("tags", Map.of("rack", 7), "postgresql", Map.of("listen", "10.0.0.1:port")), "file");
         reload.run();
         assertThat(taken).isEmpty();
@@ -99,7 +99,7 @@ class ReloadTest {
     }
 
     @Test
-    void anUnchangedOneIsSaidAsToolsKnowIt() {
+    void anUnchangedConfigurationLogsPatronisLine() {
         try (Logged log = new Logged()) {
             reload.run();
             assertThat(log.lines()).containsExactly("No local configuration items changed.");

@@ -40,7 +40,7 @@ class SchemaCheckTest {
     }
 
     @Test
-    void whatIsRequiredIsMissedAndNothingElse() {
+    void onlyRequiredKeysAreReportedMissing() {
         assertThat(check(Map.of())).isEmpty();
         assertThat(SchemaCheck.of(Document.EMPTY, Set.of()))
                 .extracting(Problem::path)
@@ -144,7 +144,7 @@ class SchemaCheckTest {
     }
 
     @Test
-    void aValueOfTheClusterStopsNobody() {
+    void aWrongDynamicValueIsOnlyAHint() {
         Map<String, Object> dynamic = Map.of("ttl", "soon", "synchronous_mode", true, "loop_wait", 5);
         assertThat(lines(ERROR, Map.of("bootstrap", Map.of("dcs", dynamic)))).isEmpty();
         assertThat(lines(HINT, Map.of("bootstrap", Map.of("dcs", dynamic)))).hasSize(2);
@@ -158,7 +158,7 @@ class SchemaCheckTest {
     }
 
     @Test
-    void whatIsOfEachNodeIsNamedInTheClustersConfiguration() {
+    void aLocalKeyInTheClustersConfigurationGetsAHint() {
         Map<String, Object> dynamic = Map.of(
                 "ttl",
                 "soon",

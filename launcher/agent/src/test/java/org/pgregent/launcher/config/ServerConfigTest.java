@@ -86,7 +86,7 @@ class ServerConfigTest {
     }
 
     @Test
-    void whatIsOfEachNodeIsNeverTakenFromTheCluster() throws Exception {
+    void localKeysAreNeverTakenFromTheCluster() throws Exception {
         Map<String, Object> foreign = Map.of(
                 "listen",
                 "b:9",
@@ -136,7 +136,7 @@ class ServerConfigTest {
     }
 
     @Test
-    void whatAServerIsFoundByWaitsForTheAgentsRestart() throws Exception {
+    void programAndFileNamesWaitForTheAgentsRestart() throws Exception {
         ServerConfig config = startedWith(Map.of("config_base_name", "ours"));
         try (Logged log = new Logged()) {
             config.cluster(Map.of("config_base_name", "other", "bin_dir", binDir));
@@ -160,7 +160,7 @@ class ServerConfigTest {
     }
 
     @Test
-    void nobodyIsSentWhereTheServerDoesNotListenYet() throws Exception {
+    void aNewAddressIsPublishedOnlyOnceTheServerListensThere() throws Exception {
         ServerConfig config = startedWith(Map.of());
         listens = false;
         config.own(read(FILE.with(List.of("postgresql", "listen"), "a:7", "file")));

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.io.TempDir;
 class StateFolderTest {
 
     @Test
-    void whatMayBeLostWithoutTheDataIsNamed(@TempDir Path folder) throws Exception {
+    void aStateFolderOutsideTheDataVolumeGetsAWarning(@TempDir Path folder) throws Exception {
         // {@code /proc} is a mount point on every Linux.
         Path volume = Path.of("/proc");
         assertThat(StateFolder.severed(StateFolder.usual(volume), volume))

@@ -47,7 +47,7 @@ class VariablesTest {
     }
 
     @Test
-    void booleansAndNumbersAreSuch() {
+    void booleansAndNumbersAreParsed() {
         assertThat(of("CONSUL_VERIFY", "off", "consul", "verify")).isEqualTo(false);
         assertThat(of("CONSUL_REGISTER_SERVICE", "1", "consul", "register_service"))
                 .isEqualTo(true);

@@ -44,7 +44,7 @@ class WitnessConfigTest {
     }
 
     @Test
-    void whatItDoesNotKnowIsSaid() throws Exception {
+    void unknownKeysGetAHint() throws Exception {
         Map<String, Object> document = witness();
         assertThat(parse(document).hints()).isEmpty();
         document.put("skope", "x");
@@ -59,7 +59,7 @@ class WitnessConfigTest {
     }
 
     @Test
-    void isNothingThatCanHappenByMistake() throws Exception {
+    void aWitnessMustBeAskedForExplicitly() throws Exception {
         Map<String, Object> forgotten = witness();
         forgotten.remove("regent");
         assertThat(WitnessConfig.isAskedFor(forgotten)).isFalse();

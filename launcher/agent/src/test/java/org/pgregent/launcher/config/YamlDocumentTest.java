@@ -83,7 +83,7 @@ class YamlDocumentTest {
     }
 
     @Test
-    void fewLinesDoNotMakeBillions() {
+    void theExpansionOfAliasesIsLimited() {
         StringBuilder text = new StringBuilder("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n");
         for (int i = 1; i < 12; i++) {
             text.append("a%d: &a%d [".formatted(i, i));

@@ -251,7 +251,7 @@ class PluginFolderTest {
     }
 
     @Test
-    void whatOthersCouldWriteToIsNotRun() throws Exception {
+    void aPluginWritableByOthersIsRefused() throws Exception {
         Path jar = provider("\"guest\"", "1").writeTo(folder.resolve("guest.jar"));
         for (String rights : List.of("rw-rw-r--", "rw-r--rw-")) {
             Files.setPosixFilePermissions(jar, PosixFilePermissions.fromString(rights));
@@ -286,7 +286,7 @@ class PluginFolderTest {
 
     /** Only root can give a file to another user. Otherwise the test pretends to be another user. */
     @Test
-    void whatBelongsToSomebodyElseIsNotRun() throws Exception {
+    void aPluginOfAnotherUserIsRefused() throws Exception {
         Path jar = provider("\"guest\"", "1").writeTo(folder.resolve("guest.jar"));
         int self = (Integer) Files.getAttribute(jar, "unix:uid");
         assertThat(Ownership.ofThisProcess().objection(jar)).isEmpty();

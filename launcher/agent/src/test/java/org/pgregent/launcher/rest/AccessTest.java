@@ -78,19 +78,19 @@ class AccessTest {
 
     /** {@code 192.0.521} is not a valid host in a URL, like {@code pg_1}, but it needs no name server. */
     @Test
-    void aMemberIsKnownByANameThatIsNoUrls() throws IOException {
+    void aMembersHostNameNeedNotBeValidInAUrl() throws IOException {
         desk.set("members/n9", "{\"api_url\": \"https://192.0.521:8008/patroni\"}");
         assertThat(asked(listed(true), MEMBER, "", false)).isEqualTo("may");
     }
 
     @Test
-    void aNetworkOfNoBitsIsEverybody() throws IOException {
+    void aPrefixOfLengthZeroMatchesEveryAddress() throws IOException {
         assertThat(asked(listed(false, "0.0.0.0/0"), STRANGER, "", false)).isEqualTo("may");
         assertThat(asked(listed(false, ""), "127.0.0.1", "", false)).isEqualTo("403 Access is denied");
     }
 
     @Test
-    void whatIsReadAgainCountsFromThenOn() throws IOException {
+    void reloadedRightsApplyAtOnce() throws IOException {
         Access access = new Access(desk::read, Optional.empty(), false);
         assertThat(asked(access, "127.0.0.1", "", false)).isEqualTo("may");
         assertThat(asked(access, STRANGER, "", false)).isEqualTo("403 Access is denied");

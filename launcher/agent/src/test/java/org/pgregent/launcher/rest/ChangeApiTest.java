@@ -61,7 +61,7 @@ class ChangeApiTest {
     }
 
     @Test
-    void withoutAPasswordConfiguredThisHostAndTheMembersMay() throws IOException, InterruptedException {
+    void withoutAPasswordThisHostAndTheMembersMayMakeChanges() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         desk.set("members/n9", "{\"api_url\": \"http://192.0.2.9:8008/patroni\"}");
 
@@ -75,13 +75,13 @@ class ChangeApiTest {
     }
 
     @Test
-    void everybodyMayWhereThatIsWanted() throws IOException, InterruptedException {
+    void allowUnauthenticatedAdmitsEveryCaller() throws IOException, InterruptedException {
         assertThat(post(api(Optional.empty(), true), "192.0.2.1", Optional.empty()))
                 .startsWith("200 ");
     }
 
     @Test
-    void withAPasswordConfiguredOnlyWhoeverGivesIt() throws IOException, InterruptedException {
+    void aConfiguredPasswordIsRequired() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.of("admin:gehe:im"), true);
 
         assertThat(post(api, "127.0.0.1", Optional.empty())).isEqualTo("401 no auth header received");
@@ -113,7 +113,7 @@ class ChangeApiTest {
 
     /** Sends requests that would change something, without the right to do so. Nothing may change, and no body may be read. */
     @Test
-    void whoeverMayNotChangesNothing() throws Exception {
+    void aRefusedCallerChangesNothing() throws Exception {
         byte[] before = "{\"ttl\": 30}".getBytes(StandardCharsets.UTF_8);
         dcs.put(layout.config(), before, Expect.anything(), Optional.empty(), Duration.ofSeconds(1));
         desk.order(new FailoverRequest(Optional.of("n0"), Optional.empty(), Optional.of("2037-01-01T00:00:00+00:00")));
@@ -166,7 +166,7 @@ class ChangeApiTest {
     }
 
     @Test
-    void whatIsNotThereYetSaysSoToEverybody() throws IOException, InterruptedException {
+    void anUnimplementedEndpointSaysSoToEveryCaller() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         for (String path :
                 List.of("/restart", "/reload", "/", "/switchover/../x", "nonsense", "//config", "/%63onfig")) {

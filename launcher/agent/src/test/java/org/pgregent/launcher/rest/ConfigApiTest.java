@@ -137,7 +137,7 @@ class ConfigApiTest {
     }
 
     @Test
-    void aChangeLostToSomebodyElseIsToldAndTheirsStays() throws Exception {
+    void aConcurrentChangeIsReportedAndKept() throws Exception {
         store("{\"ttl\": 30}");
         Dcs rival = before(() -> store("{\"ttl\": 40}"));
         ConfigApi beaten = new ConfigApi(rival, layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);

@@ -20,7 +20,7 @@ class ContractMetricsTest {
 
     /** Compares names, order, labels, descriptions, types and values. */
     @Test
-    void theyAreThoseOfTheReferenceAndThenSome() throws IOException {
+    void allOfPatronisMetricsArePresent() throws IOException {
         assertThat(text(Statuses.primary())).startsWith(Captured.text("01-three-nodes-n0-metrics.txt") + "\n");
         assertThat(text(Statuses.replica())).startsWith(Captured.text("01-three-nodes-n1-metrics.txt") + "\n");
     }

@@ -63,7 +63,7 @@ class HandoverApiTest {
     }
 
     @Test
-    void refusesWhatTheFormForbidsInTheContractsOrder() throws InterruptedException {
+    void refusesInvalidRequestsInPatronisOrder() throws InterruptedException {
         is(
                 order("failover", "{\"scheduled_at\":\"x\"}"),
                 400,
@@ -81,7 +81,7 @@ class HandoverApiTest {
     }
 
     @Test
-    void inPauseOnlyAtOnceAndToSomebody() throws InterruptedException {
+    void inPauseASwitchoverNeedsACandidateAndNoSchedule() throws InterruptedException {
         desk.set("config", "{\"pause\":true}");
 
         is(
@@ -121,7 +121,7 @@ class HandoverApiTest {
     }
 
     @Test
-    void withSynchronousStandbysOnlyToThem() throws InterruptedException {
+    void inSynchronousModeTheCandidateMustBeSynchronous() throws InterruptedException {
         desk.set("config", "{\"synchronous_mode\":true}");
         is(
                 order("switchover", "{\"leader\":\"n0\",\"candidate\":\"n1\"}"),
@@ -160,7 +160,7 @@ class HandoverApiTest {
     }
 
     @Test
-    void tellsWhatBecameOfIt() throws InterruptedException {
+    void reportsTheOutcome() throws InterruptedException {
         desk.course = second -> desk.set("failover", "{}");
         is(order("switchover", "{\"leader\":\"n0\"}"), 503, "Switchover failed");
         is(order("failover", "{\"candidate\":\"n1\"}"), 503, "Failover failed");

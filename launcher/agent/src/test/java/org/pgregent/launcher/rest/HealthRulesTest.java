@@ -81,7 +81,7 @@ class HealthRulesTest {
     }
 
     @Test
-    void aPrimaryWithoutTheLockIsNobodysPrimary() {
+    void aPrimaryWithoutTheLockFailsThePrimaryCheck() {
         NodeStatus p = Statuses.primary();
         NodeStatus unlocked = new NodeStatus(
                 p.scope(),

@@ -199,14 +199,14 @@ class HttpPeersTest {
 
     /** A program that has taken over a member's address could otherwise fill the memory of all agents. */
     @Test
-    void noMoreIsReadThanAMemberHasToSay() throws InterruptedException, ExecutionException, TimeoutException {
+    void theSizeOfAnAnswerIsLimited() throws InterruptedException, ExecutionException, TimeoutException {
         assertThat(ask(peer("n0", "/long"), peer("n1", "/n1")))
                 .extracting(PeerAnswer::reachable)
                 .containsExactly(false, true);
     }
 
     @Test
-    void nobodyToAskIsAnsweredAtOnce() throws InterruptedException, ExecutionException, TimeoutException {
+    void anEmptyListOfPeersIsAnsweredAtOnce() throws InterruptedException, ExecutionException, TimeoutException {
         assertThat(ask()).isEmpty();
     }
 }

@@ -96,7 +96,7 @@ class NodeStatusTest {
     }
 
     @Test
-    void inPauseItIsOneWhateverBecomesOfTheStore() {
+    void inPauseALeaderStaysLeaderWithoutTheStore() {
         for (int seconds : new int[] {1, 20, 40, 4000}) {
             assertThat(answer(leaderAfter(seconds, true))).as("%d s", seconds).isEqualTo(200);
         }

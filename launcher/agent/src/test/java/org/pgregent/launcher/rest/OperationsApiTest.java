@@ -81,7 +81,7 @@ class OperationsApiTest {
     }
 
     @Test
-    void refusesWhatCannotBeMeant() throws IOException, InterruptedException {
+    void refusesInvalidRequests() throws IOException, InterruptedException {
         assertThat(restart("{\"schedule\": \"2037-01-01T00:00\"}"))
                 .isEqualTo("400 Timezone information is mandatory for the scheduled restart");
         assertThat(restart("{\"schedule\": \"2001-01-01T00:00Z\"}"))

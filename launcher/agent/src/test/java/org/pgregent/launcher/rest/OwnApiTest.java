@@ -89,7 +89,7 @@ class OwnApiTest {
                 .extracting(member -> ((Map<?, ?>) member).get("eligible") + ": " + ((Map<?, ?>) member).get("because"))
                 .containsExactly(
                         "false: it leads",
-                        "true: it has all that the leader last told of",
+                        "true: it has all WAL up to the leader's last published position",
                         "false: its PostgreSQL is stopped");
         assertThat(list(RestJson.object(get("/regent/decisions")).orElseThrow().get("decisions")))
                 .hasSize(1);
@@ -139,7 +139,7 @@ class OwnApiTest {
     }
 
     @Test
-    void onlySoManyMayListen() throws Exception {
+    void theNumberOfEventStreamsIsLimited() throws Exception {
         List<Socket> sockets = new ArrayList<>();
         try {
             for (int i = 0; i < EventHub.LISTENERS_MAX; i++) {
@@ -157,7 +157,7 @@ class OwnApiTest {
 
     /** The client connects and never reads, so first the buffers fill up and then the queue. */
     @Test
-    void whoeverDoesNotReadIsLetGo() throws Exception {
+    void anEventStreamThatIsNotReadIsClosed() throws Exception {
         try (Socket deaf = listen()) {
             await(() -> api.own().events().listeners() == 1);
             String much = "x".repeat(1 << 20);

@@ -118,7 +118,7 @@ class RestServerTest {
     private static final Pattern LATER = Pattern.compile("\"(synchronous|failsafe)_mode\": true");
 
     @Test
-    void theStartIsSaidAsToolsKnowIt() throws Exception {
+    void theStartLogsPatronisLine() throws Exception {
         try (Logged log = new Logged()) {
             start();
             assertThat(log.lines()).contains("REST API thread_pool_size = 5");
@@ -179,7 +179,7 @@ class RestServerTest {
     }
 
     @Test
-    void whatSomebodyElseChangedMeanwhileStays() throws Exception {
+    void aConcurrentChangeIsKept() throws Exception {
         Dcs rival = beforeWriting(() -> store(layout.config(), "{\"ttl\": 40}"));
         assertThat(status(start("127.0.0.1", Optional.empty(), false, rival), "PATCH /config", "{\"ttl\": 50}"))
                 .isEqualTo(409);
@@ -227,8 +227,8 @@ class RestServerTest {
             String[] words = request.split(" ", 3);
             HttpResponse<String> response =
                     send("127.0.0.1", port, words[0] + " " + words[1], brace < 0 ? "" : request.substring(brace));
-            // Java's client sends Content-Length: 0 with a POST without a body. The test withoutALength has the other
-            // case.
+            // Java's client sends Content-Length: 0 with a POST without a body.
+            // The test withoutALength has the other case.
             if (reply.get("status").equals(411)) {
                 assertThat(response.statusCode()).isEqualTo(400);
                 continue;
@@ -280,7 +280,7 @@ class RestServerTest {
     }
 
     @Test
-    void withAPasswordConfiguredOnlyWhoeverGivesItChangesTheConfiguration() throws Exception {
+    void changingTheConfigurationNeedsTheConfiguredPassword() throws Exception {
         int port = start("127.0.0.1", Optional.of("admin:geheim"), true, dcs);
         for (String request : List.of("PATCH /config", "PUT /config", "POST /switchover", "POST /failover")) {
             HttpResponse<String> none = send("127.0.0.1", port, request, "{\"ttl\": 40}");

@@ -111,7 +111,7 @@ class RestToolsIT {
     }
 
     @Test
-    void whoeverWantsToChangeSomethingShowsACertificateAndThenAPassword() throws Exception {
+    void aChangeNeedsACertificateAndThenAPassword() throws Exception {
         start(ClientCertificates.OPTIONAL, Optional.of("admin:geheim"), List.of());
 
         assertThat(curl("/health", "-i")).contains("X-Safe: yes").endsWith(" 200");
@@ -124,7 +124,7 @@ class RestToolsIT {
     }
 
     @Test
-    void whereACertificateIsRequiredNobodyGetsFarWithoutOne() throws Exception {
+    void verifyClientRequiredRefusesCallersWithoutACertificate() throws Exception {
         RestConfig config = start(ClientCertificates.REQUIRED, Optional.empty(), List.of());
         assertThat(curl("/health")).endsWith(" 000");
         assertThat(curl("/health", certified())).endsWith(" 200");

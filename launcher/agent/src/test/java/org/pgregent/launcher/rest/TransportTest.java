@@ -75,7 +75,7 @@ class TransportTest {
     }
 
     @Test
-    void whatNobodyAnswersGetsThePageThatTheCommandLineLooksFor() throws IOException {
+    void anUnsupportedRequestGetsThePageThatPatronictlLooksFor() throws IOException {
         for (String method : List.of("POST", "PUT", "PATCH", "DELETE", "TRACE", "BREW")) {
             String answer = ask(method + " /nonsense");
             assertThat(answer)
@@ -207,7 +207,7 @@ class TransportTest {
 
     /** The client sends one byte now and then, without end. */
     @Test
-    void whoeverIsSlowIsCutOff() throws Exception {
+    void aSlowClientIsCutOff() throws Exception {
         server.close();
         server = RestServer.start(config, served.api(config), Duration.ofMillis(500));
         for (String begin : List.of(

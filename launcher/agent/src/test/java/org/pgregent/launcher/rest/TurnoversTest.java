@@ -75,7 +75,7 @@ class TurnoversTest {
     }
 
     @Test
-    void whoHandsOverSeesItsOwnPart() {
+    void theOldLeaderMeasuresItsPartOfASwitchover() {
         as("n0");
         desk.set("failover", "{\"leader\": \"n0\", \"member\": \"n1\"}");
         pass(1_000, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.CHECKPOINT));
@@ -97,7 +97,7 @@ class TurnoversTest {
     }
 
     @Test
-    void whatIsTakenBackIsNone() {
+    void aCancelledChangeOfLeaderIsNotCounted() {
         as("n0");
         pass(1_000, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.CHECKPOINT));
         pass(1_100, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.TAKE_BACK));
@@ -110,7 +110,7 @@ class TurnoversTest {
     }
 
     @Test
-    void aClustersFirstLeaderFollowsNobody() {
+    void aClustersFirstLeaderIsNoFailover() {
         turnovers = new Turnovers(new NodeName("n1"));
         pass(1_000, "", REPLICA);
         pass(2_000, "n1", PRIMARY);

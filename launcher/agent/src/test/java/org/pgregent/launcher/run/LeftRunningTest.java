@@ -53,7 +53,7 @@ class LeftRunningTest {
     }
 
     @Test
-    void aPrimaryOfAFormerAgentIsStoppedWhereNobodyKnowsUntilWhenItMayWrite() throws Exception {
+    void aPrimaryOfAFormerAgentIsStoppedIfNoGuardHasADeadline() throws Exception {
         look(new GuardView(true, Optional.empty()), Map.of());
         assertThat(stops).containsExactly("IMMEDIATE");
     }

@@ -20,7 +20,7 @@ class MeasuredDcsTest {
      * primary.
      */
     @Test
-    void whatNoStoreMayThrowIsAFailedCallAndLoggedOnce() {
+    void anUnexpectedExceptionIsAFailedCallAndLoggedOnce() {
         Dcs broken = (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     throw new IllegalStateException("odd answer");

@@ -204,7 +204,7 @@ class ServiceRegistrationTest {
     }
 
     @Test
-    void tellsTheLastWishBeforeItCloses() {
+    void sendsTheLastChangeBeforeItCloses() {
         registration.note("stopped", "replica", TTL);
         registration.close();
         registration.close();
@@ -212,7 +212,7 @@ class ServiceRegistrationTest {
     }
 
     @Test
-    void namesServicesAsTheContractSays() {
+    void namesServicesAsPatroniDoes() {
         assertThat(ServiceRegistration.serviceName("batman")).isEqualTo("batman");
         assertThat(ServiceRegistration.serviceName("My.Test_cluster 1")).isEqualTo("my-test-cluster-1");
         assertThat(ServiceRegistration.serviceName("a!b")).isEqualTo("au0033b");

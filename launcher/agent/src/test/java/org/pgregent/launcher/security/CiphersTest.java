@@ -33,7 +33,7 @@ class CiphersTest {
     }
 
     @Test
-    void theNewestProtocolIsNeverWithoutItsOwn() {
+    void theSuitesOfTls13AreAlwaysEnabled() {
         assertThat(Ciphers.chosen("ECDHE-RSA-AES256-GCM-SHA384")).contains("TLS_AES_256_GCM_SHA384");
         assertThat(Ciphers.chosen("no-such-thing")).isEmpty();
         assertThat(Ciphers.chosen("ALL:!ALL")).isEmpty();

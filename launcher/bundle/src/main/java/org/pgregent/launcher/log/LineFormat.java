@@ -11,7 +11,7 @@ import org.pgregent.launcher.config.LogFormat;
 import org.pgregent.launcher.config.LogFormat.Part;
 import org.pgregent.launcher.rest.RestJson;
 
-/** Makes a line of a record, by the format of the contract: Python's {@code %(name)s}, or JSON. */
+/** Makes a line of a record, in Patroni's format: Python's {@code %(name)s}, or JSON. */
 public final class LineFormat {
 
     private final Function<ILoggingEvent, String> line;

@@ -3,7 +3,7 @@ package org.pgregent.launcher.log;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** Whom a name in {@code log.loggers} means: files written for Patroni name its modules and libraries. */
+/** The loggers that a name in {@code log.loggers} stands for: files written for Patroni name its modules and libraries. */
 final class LoggerNames {
 
     private static final String OURS = "org.pgregent";

@@ -24,7 +24,7 @@ public final class ProgramLog {
 
     private static final org.slf4j.Logger LOG = LoggerFactory.getLogger(ProgramLog.class);
 
-    /** The contract's, for what looks into that folder. */
+    /** Patroni's file name, because log collectors look for it. */
     private static final String FILE = "patroni.log";
 
     /**
@@ -85,7 +85,7 @@ public final class ProgramLog {
         try {
             apply(present);
         } catch (IOException e) {
-            LoggerFactory.getLogger(ProgramLog.class).error("the log stays where it is: {}", e.getMessage());
+            LoggerFactory.getLogger(ProgramLog.class).error("keeping the former log destination: {}", e.getMessage());
         }
     }
 

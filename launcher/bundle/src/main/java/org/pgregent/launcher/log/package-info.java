@@ -1,3 +1,3 @@
-/** The program's own log: formats, levels and files of the contract. An embedded agent uses none of it. */
+/** The program's own log: Patroni's formats, levels and files. An embedded agent uses none of it. */
 @org.jspecify.annotations.NullMarked
 package org.pgregent.launcher.log;

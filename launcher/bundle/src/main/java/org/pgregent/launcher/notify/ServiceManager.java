@@ -88,8 +88,8 @@ public final class ServiceManager implements AutoCloseable {
         } catch (LinkageError e) {
             if (!complained) {
                 LOG.warn(
-                        "the service manager is told by systemd-notify, which it believes only if the unit says NotifyAccess=all;"
-                                + " -Djna.tmpdir=FOLDER names a place where this program may do it itself: {}",
+                        "notifying systemd by systemd-notify, which works only if the unit has NotifyAccess=all;"
+                                + " -Djna.tmpdir=FOLDER names a folder for the native library that notifies it directly: {}",
                         e.toString());
                 complained = true;
             }

@@ -41,7 +41,7 @@ class LostKeysIT {
     Path folder;
 
     @Test
-    void nobodyLeadsBesideAPrimaryThatTheStoreForgot() throws Exception {
+    void noReplicaIsPromotedBesideAPrimaryWhoseKeysWereLost() throws Exception {
         try (ExternalStore servers = new EtcdClusterIT().open(folder.resolve("etcd"));
                 ClusterHarness harness = cluster(servers);
                 Dcs store = OpenStore.patient(StoreClusterContract.connect(servers, folder.resolve("onlooker")))) {
@@ -151,8 +151,8 @@ class LostKeysIT {
                 .get(PREFIX + "config")
                 .orElseThrow()
                 .text();
-        // The other nodes wait for one loop_wait and 2 s; a slow machine needs more than with the loop_wait of the
-        // other cases.
+        // The other nodes wait for one loop_wait and 2 s;
+        // a slow machine needs more than with the loop_wait of the other cases.
         String slower = config.replaceFirst("\"loop_wait\": ?1,", "\"loop_wait\":10,");
         assertThat(slower).isNotEqualTo(config);
         put(store, "config", slower.replaceFirst("\\{", "{\"pause\":true,"));

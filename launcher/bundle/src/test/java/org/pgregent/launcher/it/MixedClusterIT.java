@@ -111,8 +111,8 @@ class MixedClusterIT {
             OperationsIT.await(harness, "pause", false);
             harness.awaitWhole();
             harness.awaitInLog(one, "ERROR: synchronous_mode", "comes with a later version");
-            // Longer than a lease. If the agent wrongly stopped PostgreSQL or dropped the slot, it would have done so
-            // by now.
+            // Longer than a lease. If the agent wrongly stopped PostgreSQL or dropped the slot,
+            // it would have done so by now.
             TimeUnit.SECONDS.sleep(TIMERS.ttl() + 5);
             assertThat(harness.leader()).isEqualTo(one);
             assertThat(harness.answer(one, OperationsIT.STARTED)).isEqualTo(started);

@@ -138,9 +138,8 @@ class OperationsIT {
         assertThat(request(replica, "DELETE", "/restart", "")).isEqualTo("404 no restarts are scheduled");
 
         String started = harness.answer(replica, STARTED);
-        // A scheduled action is skipped if it is late by more than one and a half loop_wait. The longer loop_wait gives
-        // a slow
-        // machine more time.
+        // A scheduled action is skipped if it is late by more than one and a half loop_wait.
+        // The longer loop_wait gives a slow machine more time.
         configure(leader, "{\"loop_wait\": 8}");
         assertThat(restart(replica, "{\"schedule\": \"" + Instant.now().plusSeconds(10) + "\"}"))
                 .isEqualTo("202 Restart scheduled");
@@ -170,7 +169,7 @@ class OperationsIT {
     }
 
     @Test
-    void inPauseServersAreRestartedAndCopiedAndNobodyElseLeads() throws Exception {
+    void inPauseRestartAndReinitializeKeepTheLeader() throws Exception {
         configure(leader, "{\"pause\": true}");
         await("pause", true);
         assertThat(restart(leader, "{\"schedule\": \"2037-01-01T00:00:00+00:00\"}"))

@@ -53,7 +53,7 @@ class PrimaryFaultsIT {
     }
 
     @Test
-    void whateverDiesNobodyWritesInTwoPlaces() throws Exception {
+    void noKilledProcessCausesASecondPrimary() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("primary-faults", 3, ClusterHarness.STEADY)
                 .withOpenStore()
                 .started()) {

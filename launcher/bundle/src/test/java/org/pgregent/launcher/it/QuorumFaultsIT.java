@@ -95,8 +95,8 @@ class QuorumFaultsIT {
         for (DemoNode node : harness.nodes()) {
             harness.killPostgres(node);
         }
-        // The processes are not killed at the same instant. Only rows that were acknowledged before all were dead must
-        // survive.
+        // The processes are not killed at the same instant.
+        // Only rows that were acknowledged before all were dead must survive.
         int acknowledged = harness.writer(leader).acks().size();
         long restarted = System.nanoTime();
         harness.cluster().startAll();
@@ -131,7 +131,7 @@ class QuorumFaultsIT {
     }
 
     @Test
-    void withoutWhatTheStoreKnewNobodyWritesBesideThePrimary() throws Exception {
+    void theLossOfTheStoresDataCausesNoSecondPrimary() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("store-forgets", 3, ClusterHarness.STEADY)
                 .withOpenStore()
                 .started()) {
@@ -156,7 +156,7 @@ class QuorumFaultsIT {
         harness.start(leader);
 
         harness.await("the primary of the former agent is stopped", () -> ClusterHarness.isDead(postmaster));
-        harness.awaitInLog(leader, "no guard knows until when it may");
+        harness.awaitInLog(leader, "no guard has a deadline for it");
         for (DemoNode other : harness.nodesBut(leader)) {
             harness.thawAgent(other);
         }
@@ -233,9 +233,8 @@ class QuorumFaultsIT {
             List<String> keys = new ArrayList<>(
                     store.readAll("/service/demo", PATIENCE).entries().keySet());
             keys.removeIf(key -> key.endsWith("/initialize"));
-            // Deletes the leader key last. If other keys were still there, this would be the case where an operator
-            // deletes only
-            // the leader key.
+            // Deletes the leader key last.
+            // If other keys were still there, this would be the case where an operator deletes only the leader key.
             keys.sort(Comparator.comparing(key -> key.endsWith("/leader")));
             for (String key : keys) {
                 store.delete(key, Expect.anything(), PATIENCE);

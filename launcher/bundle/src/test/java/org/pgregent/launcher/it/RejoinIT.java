@@ -227,9 +227,8 @@ class RejoinIT {
             DemoNode strange = harness.nodes().get(2);
             Files.createDirectories(strange.dataDir());
             Path precious = Files.writeString(strange.dataDir().resolve("precious"), "of somebody");
-            // Only the node that starts last creates the cluster. The node with the foreign file is up before that, and
-            // must not
-            // prevent it.
+            // Only the node that starts last creates the cluster.
+            // The node with the foreign file is up before that, and must not prevent it.
             DemoNode other = harness.nodes().get(0);
             harness.edit(other, config -> {
                 config.remove("bootstrap");

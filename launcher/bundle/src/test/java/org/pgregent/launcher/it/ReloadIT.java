@@ -22,7 +22,7 @@ import org.pgregent.launcher.demo.DemoNode;
 class ReloadIT {
 
     @Test
-    void whatCanChangeDoesAndTheRestIsNamed() throws Exception {
+    void reloadableKeysTakeEffectAndTheOthersAreLogged() throws Exception {
         try (ClusterHarness harness =
                 ClusterHarness.create("reload", 1, ClusterHarness.LASTING).started()) {
             DemoNode node = harness.nodes().get(0);

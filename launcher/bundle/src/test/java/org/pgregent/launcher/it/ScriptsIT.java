@@ -91,7 +91,7 @@ class ScriptsIT {
     }
 
     @Test
-    void everyTurnOfAClustersLifeIsTold() throws Exception {
+    void callbacksRunForEveryEvent() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("scripts", 2, ClusterHarness.LASTING)) {
             for (DemoNode node : harness.nodes()) {
                 harness.edit(node, config -> withScripts(node, config));

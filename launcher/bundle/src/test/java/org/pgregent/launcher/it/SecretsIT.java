@@ -132,7 +132,7 @@ class SecretsIT {
     }
 
     @Test
-    void noneOfThemIsWhereSomebodyElseCouldReadIt() throws Exception {
+    void noSecretIsReadableByOtherUsers() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("secrets", 3, ClusterHarness.STEADY)) {
             plant(harness);
             Thread watcher = watcher();
@@ -157,7 +157,7 @@ class SecretsIT {
     }
 
     @Test
-    void whatAStoreIsGivenIsNotToldWhileItDoesNotAnswer() throws Exception {
+    void credentialsOfAnUnreachableStoreAreNotShown() throws Exception {
         for (Store store : STORES) {
             try (ClusterHarness harness =
                     ClusterHarness.create("secrets-" + store.section(), 1, ClusterHarness.STEADY)) {

@@ -195,8 +195,8 @@ abstract class StoreClusterContract {
         DemoNode leader = harness.leader();
         harness.awaitWritesOn(leader, System.nanoTime());
 
-        // Normally the store is back before the lease ends. If a slow machine needs longer, the primary must stop in
-        // time.
+        // Normally the store is back before the lease ends.
+        // If a slow machine needs longer, the primary must stop in time.
         long restarted = System.nanoTime();
         store.restart();
         DemoNode holder = writing(harness, System.nanoTime() + TimeUnit.SECONDS.toNanos(20));

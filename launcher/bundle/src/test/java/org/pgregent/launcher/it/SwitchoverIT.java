@@ -41,8 +41,8 @@ class SwitchoverIT {
             throws IOException, InterruptedException {
         long end = System.nanoTime() + ClusterHarness.PATIENCE.toNanos();
         while (true) {
-            // Uses a new connection each time. The agent may just have closed a kept one, and Java does not repeat a
-            // POST.
+            // Uses a new connection each time.
+            // The agent may just have closed a kept one, and Java does not repeat a POST.
             HttpResponse<String> response = HttpClient.newHttpClient()
                     .send(
                             HttpRequest.newBuilder(URI.create(node.url(path)))
@@ -192,9 +192,8 @@ class SwitchoverIT {
                 .orElse(false));
         assertThat(request(to, "DELETE", "/switchover", "")).isEqualTo("200 scheduled switchover deleted");
         assertThat(request(to, "DELETE", "/switchover", "")).isEqualTo("404 no switchover is scheduled");
-        // A scheduled switchover is skipped if it is late by more than one and a half loop_wait. The longer loop_wait
-        // gives a
-        // slow machine more time.
+        // A scheduled switchover is skipped if it is late by more than one and a half loop_wait.
+        // The longer loop_wait gives a slow machine more time.
         assertThat(request(from, "PATCH", "/config", "{\"loop_wait\": 10}")).startsWith("200 ");
         String soon = later.formatted(from.name(), to.name(), Instant.now().plusSeconds(10));
         assertThat(request(from, "POST", "/switchover", soon)).isEqualTo("202 Switchover scheduled");

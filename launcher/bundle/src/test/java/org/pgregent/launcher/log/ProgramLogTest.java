@@ -70,7 +70,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void aLineIsAsTheContractHasItAndBelowItsLevelThereIsNone() throws Exception {
+    void linesHavePatronisFormatAndObeyTheLevel() throws Exception {
         assertThat(logged("level: INFO", () -> {
                     OURS.debug("not this");
                     OURS.warn("{} of {}", 1, 2);
@@ -94,7 +94,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void whatKeepsTheAgentFromStartingHasPythonsHighestLevel() throws Exception {
+    void aStartErrorIsLoggedAsCritical() throws Exception {
         assertThat(logged(
                         "format: '%(levelno)d %(levelname)s: %(message)s'",
                         () -> OURS.atError()

@@ -43,7 +43,7 @@ class QuietLibrariesTest {
     }
 
     @Test
-    void weDo() {
+    void ourOwnLoggersAreNotSilenced() {
         assertThat(LoggerFactory.getLogger("org.pgregent.dcs.etcd.EtcdDcs").isInfoEnabled())
                 .isTrue();
     }

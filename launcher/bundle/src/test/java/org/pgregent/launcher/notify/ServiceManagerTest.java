@@ -55,7 +55,7 @@ class ServiceManagerTest {
     }
 
     @Test
-    void hearsInOrderFromThisVeryProcess() throws Exception {
+    void notificationsArriveInOrderFromThisProcess() throws Exception {
         String me = ProcessHandle.current().pid() + " ";
         for (String address : List.of(folder.resolve("notify").toString(), "@pgregent-" + me.strip())) {
             List<String> lines = heard(address, 4, () -> {
@@ -77,7 +77,7 @@ class ServiceManagerTest {
     }
 
     @Test
-    void oneThatIsGoneStopsNothingAndIsNamed() {
+    void aMissingServiceManagerIsOnlyLogged() {
         Logger logger = (Logger) LoggerFactory.getLogger(ServiceManager.class);
         ListAppender<ILoggingEvent> said = new ListAppender<>();
         said.start();

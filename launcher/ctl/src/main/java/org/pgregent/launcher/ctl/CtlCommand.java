@@ -12,7 +12,7 @@ import picocli.CommandLine.ParentCommand;
 abstract class CtlCommand implements Callable<Integer> {
 
     static final String CLUSTER =
-            "The cluster's name. Without it, the one that the configuration or the member at --api-url is of.";
+            "The cluster's name. Without it, the scope of the configuration or of the member at --api-url.";
 
     @ParentCommand
     private CtlMain ctl;

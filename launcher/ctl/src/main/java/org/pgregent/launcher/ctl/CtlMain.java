@@ -33,7 +33,7 @@ import picocli.CommandLine.ScopeType;
             "",
             "Which cluster, and how it is reached",
             "  regentctl -c node1.yml list             an agent's own configuration will do; so will one with only the store",
-            "  regentctl -d etcd3://10.0.0.7 list main the store in one word",
+            "  regentctl -d etcd3://10.0.0.7 list main the store as a URL",
             "  regentctl --api-url http://10.0.0.1:8008 list",
             "                                          any member's REST interface: nothing of the store is needed",
             "Without any of them, PATRONICTL_CONFIG_FILE or ~/.config/patroni/patronictl.yaml is read, and PATRONI_* variables.",

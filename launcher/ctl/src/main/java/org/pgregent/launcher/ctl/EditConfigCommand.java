@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Change the configuration that all members share: in an editor, or by options. What changes is shown first.",
             "",
-            "Values are YAML; null removes. Some parameters of PostgreSQL only hold after a restart: list shows who waits."
+            "Values are YAML; null removes. Some parameters of PostgreSQL need a restart: list shows the members with a pending restart."
         },
         footer = {
             "",
@@ -54,13 +54,16 @@ final class EditConfigCommand extends CtlCommand {
             description = "Set a parameter of PostgreSQL.")
     private List<String> parameters = new ArrayList<>();
 
-    @Option(names = "--apply", paramLabel = "FILE", description = "Lay this YAML over it; - is the standard input.")
+    @Option(
+            names = "--apply",
+            paramLabel = "FILE",
+            description = "Merge this YAML into the configuration; - is the standard input.")
     private Optional<String> apply = Optional.empty();
 
     @Option(
             names = "--replace",
             paramLabel = "FILE",
-            description = "Put this YAML in its place; - is the standard input.")
+            description = "Replace the configuration with this YAML; - is the standard input.")
     private Optional<String> replace = Optional.empty();
 
     @Option(names = "--force", description = "Ask nothing.")

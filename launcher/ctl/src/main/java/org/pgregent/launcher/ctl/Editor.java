@@ -34,7 +34,7 @@ final class Editor {
                 Files.deleteIfExists(file);
             }
         } catch (IOException e) {
-            throw new CtlException("the configuration could not be laid out for the editor: " + Reasons.of(e));
+            throw new CtlException("the configuration could not be written to a file for the editor: " + Reasons.of(e));
         }
     }
 
@@ -48,8 +48,8 @@ final class Editor {
             editor.environment().remove("EDITOR");
             editor.environment().putAll(environment);
             int code = editor.start().waitFor();
-            // The shell says the same of a program that EDITOR names and that is not there, and has told its name
-            // already.
+            // The shell says the same of a program that EDITOR names and that is not there,
+            // and has told its name already.
             if (code == NOT_FOUND && environment.getOrDefault("EDITOR", "").isEmpty()) {
                 throw new CtlException("EDITOR environment variable is not set. editor or vi are not available");
             }

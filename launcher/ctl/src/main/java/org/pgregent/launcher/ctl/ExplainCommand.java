@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Ask a member of pgregent what it decided last, and why; the leader, unless another is named.",
             "",
-            "Agents of Patroni do not answer this: their log tells."
+            "Agents of Patroni do not answer this: read their log."
         },
         footer = {
             "",
@@ -124,8 +124,10 @@ final class ExplainCommand extends CtlCommand {
             Answer answer = links().api().get(url + "/regent/explain");
             return RestJson.object(answer.body())
                     .filter(document -> answer.isOk() && document.containsKey("name"))
-                    .orElseThrow(() -> new CtlException(url + " does not explain itself, " + answer.words()
-                            + ": it is an agent of Patroni, or only answers its own host or who has the password"));
+                    .orElseThrow(
+                            () -> new CtlException(
+                                    url + " does not explain itself, " + answer.words()
+                                            + ": it is an agent of Patroni, or only answers its own host and callers with the password"));
         } catch (IOException e) {
             throw new CtlException(url + " does not answer: " + Reasons.of(e));
         }

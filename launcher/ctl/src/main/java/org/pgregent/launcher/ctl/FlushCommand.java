@@ -31,7 +31,7 @@ final class FlushCommand extends CtlCommand {
             index = "1..*",
             paramLabel = "MEMBER... restart|switchover",
             arity = "1..*",
-            description = "Last, what to call off; before it, whose restarts. Without any, all members'.")
+            description = "The members (default: all), then what to cancel: restart or switchover.")
     private List<String> words = new ArrayList<>();
 
     @Option(

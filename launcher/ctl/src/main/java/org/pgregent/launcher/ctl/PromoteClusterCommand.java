@@ -5,9 +5,7 @@ import java.util.Map;
 import picocli.CommandLine.Command;
 
 /** The cluster stands on its own. */
-@Command(
-        name = "promote-cluster",
-        description = "Let a cluster that follows another one stand on its own: its leader takes writes from then on.")
+@Command(name = "promote-cluster", description = "Promote a standby cluster: its leader takes writes from then on.")
 final class PromoteClusterCommand extends StandbyCommand {
 
     PromoteClusterCommand() {

@@ -55,7 +55,7 @@ final class QueryCommand extends CtlCommand {
     @Option(
             names = {"-d", "--dbname"},
             paramLabel = "DATABASE",
-            description = "Connect to this database; postgres without it.")
+            description = "Connect to this database; postgres by default.")
     private String database = "postgres";
 
     @Option(
@@ -70,7 +70,7 @@ final class QueryCommand extends CtlCommand {
             description = "On this member.")
     private Optional<String> member = Optional.empty();
 
-    @Option(names = "--delimiter", paramLabel = "TEXT", description = "Between the columns of tsv; a tab without it.")
+    @Option(names = "--delimiter", paramLabel = "TEXT", description = "Between the columns of tsv; a tab by default.")
     private String delimiter = "\t";
 
     @Mixin

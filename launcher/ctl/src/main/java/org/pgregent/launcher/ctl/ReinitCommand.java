@@ -32,7 +32,7 @@ final class ReinitCommand extends CtlCommand {
     @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "Which replicas.")
     private List<String> members = new ArrayList<>();
 
-    @Option(names = "--force", description = "Ask nothing, and end what the member is busy with.")
+    @Option(names = "--force", description = "Do not ask for confirmation, and cancel the member's running task.")
     private boolean force;
 
     @Option(names = "--from-leader", description = "Copy from the leader, whatever else is configured.")
@@ -139,7 +139,7 @@ final class ReinitCommand extends CtlCommand {
         }
     }
 
-    /** Who does not answer may be anywhere in it. */
+    /** A member that does not answer may still be reinitializing. */
     private boolean isDone(Member member) throws CtlException {
         try {
             return RestJson.object(links().api()

@@ -10,7 +10,8 @@ import picocli.CommandLine.Mixin;
 /** Members read their own files again. */
 @Command(
         name = "reload",
-        description = "Tell members to read their own configuration files again. What all share needs no reload.",
+        description =
+                "Tell members to read their own configuration files again. The cluster's configuration needs no reload.",
         footer = {"", "  regentctl reload main node1"})
 final class ReloadCommand extends CtlCommand {
 

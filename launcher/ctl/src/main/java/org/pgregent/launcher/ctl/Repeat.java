@@ -30,7 +30,7 @@ final class Repeat {
             return;
         }
         if (every.get() <= 0) {
-            throw new CtlException("--watch " + every.get() + " is no time to wait: give seconds, such as 2");
+            throw new CtlException("--watch " + every.get() + " is not a valid interval: give seconds, such as 2");
         }
         while (true) {
             terminal.clear();

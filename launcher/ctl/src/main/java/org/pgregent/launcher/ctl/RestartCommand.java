@@ -22,7 +22,7 @@ import picocli.CommandLine.Option;
         },
         footer = {
             "",
-            "  regentctl restart main --pending                 where a changed parameter waits for it",
+            "  regentctl restart main --pending                 only members with a pending restart",
             "  regentctl restart main -r replica --force        all replicas, for scripts",
             "  regentctl restart main node1 --scheduled 2030-01-31T03:00"
         })

@@ -17,7 +17,7 @@ final class Selection {
             index = "1..*",
             paramLabel = "MEMBER",
             arity = "0..*",
-            description = "Which members. Without any, all of the role.")
+            description = "The members; by default all that have the role.")
     List<String> members = new ArrayList<>();
 
     @Option(

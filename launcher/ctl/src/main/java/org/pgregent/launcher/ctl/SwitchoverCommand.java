@@ -32,7 +32,10 @@ final class SwitchoverCommand extends CtlCommand {
             description = "The present leader: a safeguard against doing it twice.")
     private Optional<String> leader = Optional.empty();
 
-    @Option(names = "--candidate", paramLabel = "MEMBER", description = "Who is to lead. Without it, any fit member.")
+    @Option(
+            names = "--candidate",
+            paramLabel = "MEMBER",
+            description = "The next leader; by default any eligible member.")
     private Optional<String> candidate = Optional.empty();
 
     @Option(

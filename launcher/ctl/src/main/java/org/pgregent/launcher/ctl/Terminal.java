@@ -54,8 +54,8 @@ final class Terminal {
                 Clock.system(ZoneId.systemDefault()));
         terminal.beforeWaiting = () -> Signals.handle("INT", name -> {
             terminal.complain(new CtlException.Aborted().getMessage());
-            // In order, for a password may be in the middle of being typed: then the terminal shows nothing until Java
-            // ends.
+            // In order, for a password may be in the middle of being typed:
+            // then the terminal shows nothing until Java ends.
             System.exit(1);
         });
         return terminal;

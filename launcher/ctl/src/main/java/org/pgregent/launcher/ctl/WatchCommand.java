@@ -31,7 +31,7 @@ final class WatchCommand extends CtlCommand {
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
 
-    @Option(names = "--every", paramLabel = "SECONDS", description = "How often to look; 1 without it.")
+    @Option(names = "--every", paramLabel = "SECONDS", description = "Seconds between updates; 1 by default.")
     private double seconds = 1;
 
     @Option(names = "--looks", paramLabel = "N", description = "End after so many looks.")
@@ -43,7 +43,7 @@ final class WatchCommand extends CtlCommand {
     @Override
     int run() throws CtlException {
         if (seconds <= 0) {
-            throw new CtlException("--every " + seconds + " is no time to wait: give seconds, such as 1");
+            throw new CtlException("--every " + seconds + " is not a valid interval: give seconds, such as 1");
         }
         for (long look = 0; look < looks; look++) {
             if (look > 0) {

@@ -71,7 +71,7 @@ class EditorTest {
     }
 
     @Test
-    void whoSavesNothingNewIsNotAsked() throws Exception {
+    void anUnchangedFileNeedsNoConfirmation() throws Exception {
         CtlInProcess.Ran ran = edit(editor("touch \"$2\""), "");
         assertThat(ran).isEqualTo(new CtlInProcess.Ran(0, "Not changed\n", ""));
         assertThat(stage.keys()).containsEntry(KEY, before);

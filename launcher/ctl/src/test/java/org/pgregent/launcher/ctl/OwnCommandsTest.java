@@ -60,7 +60,7 @@ class OwnCommandsTest {
     }
 
     @Test
-    void anAgentThatCannotExplainItselfIsNoRiddle() throws Exception {
+    void anAgentWithoutExplainGivesAClearError() throws Exception {
         CtlInProcess.Ran ran = stage().run("", "explain", "-m", "n1");
         assertThat(ran.exit()).isEqualTo(1);
         assertThat(ran.stderr())
