@@ -16,7 +16,7 @@ import org.pgregent.core.model.Conversions;
 /** Holds a document against the schema: names, shapes, ranges, and what this version cannot do. */
 public final class SchemaCheck {
 
-    /** What is wrong here gives way to the default, by the contract. */
+    /** A wrong value of these keys is replaced by the default, as in Patroni. */
     private static final Set<String> WITH_DEFAULT = Set.of("restapi.server_tokens");
 
     private static final String OF_A_NEW_CLUSTER = "bootstrap.dcs.";
@@ -139,12 +139,7 @@ public final class SchemaCheck {
         boolean fits =
                 switch (key.kind()) {
                     case TEXT -> !list && !map;
-                    case WHOLE ->
-                        !list
-                                && !map
-                                && Conversions.integer(value, "")
-                                        .filter(n -> n >= key.least() && n <= key.most())
-                                        .isPresent();
+                    case WHOLE -> !list && !map && key.whole(value).isPresent();
                     case REAL -> isReal(value);
                     case FLAG -> Conversions.bool(value).isPresent();
                     case LIST -> list;

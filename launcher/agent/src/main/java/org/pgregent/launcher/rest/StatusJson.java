@@ -15,7 +15,7 @@ import org.pgregent.core.model.Timeline;
 /** The document about this node, its fields in the order others send them. Pure. */
 final class StatusJson {
 
-    /** Lines of the log on their way out; so many are no news, by the contract. */
+    /** Up to this many queued log lines are not reported, as in Patroni. */
     private static final int USUALLY_WAITING = 2;
 
     private StatusJson() {}
