@@ -412,7 +412,7 @@ final class Scenario {
                         : Map.of(),
                 node.has("unconfigured")
                         ? Optional.empty()
-                        : Optional.of(settings.postgres().fingerprint()),
+                        : Optional.of(settings.postgresIn(clusterView()).fingerprint()),
                 node.get("started").map(Scenario::wall),
                 OptionalInt.of(150018), SyncWords.state(node, primary ? streamingMembers() : List.of()),
                 Optional.empty());

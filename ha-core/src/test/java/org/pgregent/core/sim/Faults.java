@@ -275,7 +275,7 @@ final class Faults {
                 .at(until + 1, () -> cluster.nodes().forEach(n -> n.dcs().ifPresent(SimDcs::reconnected)));
     }
 
-    private void cutNodes(SimNode victim, long until) {
+    void cutNodes(SimNode victim, long until) {
         boolean all = chance.nextBoolean();
         for (SimNode other : cluster.nodes()) {
             if (other != victim && (all || chance.nextBoolean())) {

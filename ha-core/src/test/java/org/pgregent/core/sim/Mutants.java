@@ -38,7 +38,7 @@ final class Mutants {
         all.addAll(sight());
         all.addAll(scripts());
         all.addAll(plain());
-        all.addAll(RuleMutants.all());
+        all.addAll(RuleMutants.all()); all.addAll(SyncMutants.all());
         return all;
     }
 

@@ -31,6 +31,9 @@ final class PgSync {
     boolean clientsHeld;
     boolean freshCopy;
 
+/** Mutant: write_lsn stands in the place of flush_lsn. */
+boolean showsWritten;
+
     /** The name of a connection that is no member and confirms everything. */
     Optional<String> foreign = Optional.empty();
 
@@ -131,7 +134,7 @@ final class PgSync {
         List<Sender> senders = new ArrayList<>();
         if (answers && node.cluster().setup().isSynchronous()) {
             Lsn end = new Lsn(pg.wal.lsn());
-            pg.connected.forEach((name, lsn) -> senders.add(new Sender(pids.computeIfAbsent(name, any -> ++lastPid), name, Optional.of(name), new Lsn(lsn), new Lsn(lsn))));
+            pg.connected.forEach((name, lsn) -> senders.add(new Sender(pids.computeIfAbsent(name, any -> ++lastPid), name, Optional.of(name), showsWritten ? end : new Lsn(lsn), new Lsn(lsn))));
             foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
         }
         return new SyncState(answers ? shown : StandbyNames.NONE, senders, 0, clientsHeld, freshCopy, isReplaying());

@@ -185,6 +185,10 @@ final class SimPostgres extends SimPort implements Postgres {
         pg.folder = DataDir.UNFINISHED;
         work(thread, "pg_basebackup", 1500 * MILLI, 6000 * MILLI, timeout, () -> serves(from));
         pg.copied(from.postgres(), from.postgres().control);
+        if (cluster.promise().isActive()) {
+            // As from an older backup.
+            pg.wal = pg.wal.backTo((pg.wal.branch().start() + pg.wal.lsn() + 1) / 2);
+        }
         cluster.trace().add(node.name(), "postgres: cloned from " + from.name() + " at " + pg.wal);
         leave(thread, "clone");
     }

@@ -51,8 +51,7 @@ final class Strikes {
         if (call.equals("put /service/sim/leader")
                 && cluster.store().holder().isEmpty()
                 && does(Fault.FREEZE_BETWEEN_CALLS)
-                && chance.nextInt(8) == 0) {
-            overtake(node);
+                && chance.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) { overtake(node);
         } else if (does(Fault.FREEZE_BETWEEN_CALLS) && chance.nextInt(matters ? 150 : 4000) == 0) {
             faults.freeze(node, cluster.scheduler().now() + faults.duration(), " at: " + call);
         }
@@ -110,6 +109,18 @@ final class Strikes {
                 }
             });
         }
+    }
+
+    /** A write of the key sync stays in the network, and the standbys that it names may be gone when it arrives. */
+    long latenessOfSync(SimNode leader) {
+        if (!faults.isOn() || !does(Fault.LATE_WRITES) || chance.nextInt(4) != 0) {
+            return 0;
+        }
+        long late = chance.nextLong(cluster.setup().ttl().toNanos());
+        long arrival = cluster.scheduler().now() + late;
+        cluster.liveness().troubledUntil(arrival);
+        faults.cutNodes(leader, arrival + SECOND);
+        return late;
     }
 
     /** Freezes the agent between the decision and the promotion, until D - B is over and the guard has not begun yet. */

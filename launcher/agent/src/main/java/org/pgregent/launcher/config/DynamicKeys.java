@@ -40,9 +40,7 @@ final class DynamicKeys {
                         .or(CORE_DEFAULTS.primaryRaceBackoff().toSeconds()),
                 whole("maximum_lag_on_failover", 0, any, "bytes a new primary may lack")
                         .or(CORE_DEFAULTS.maximumLagOnFailover()),
-                whole("maximum_lag_on_syncnode", -1, any, "bytes a synchronous standby may lack")
-                        .or(-1)
-                        .later(),
+                whole("maximum_lag_on_syncnode", -1, any, "a synchronous standby is replaced if it is so many bytes behind the most advanced one; -1: never").or(-1),
                 whole("max_timelines_history", 0, any, "lines of history kept; 0 keeps all")
                         .or(CORE_DEFAULTS.maxTimelinesHistory()),
                 flag("check_timeline", "no promotion behind the cluster's timeline")
@@ -51,21 +49,14 @@ final class DynamicKeys {
                 whole("primary_start_timeout", 0, any, "seconds a leader may take to start before another may lead")
                         .or(CORE_DEFAULTS.primaryStartTimeout().toSeconds()),
                 whole("master_start_timeout", 0, any, "old name of primary_start_timeout"),
-                whole("primary_stop_timeout", 0, any, "seconds a synchronous primary may take to stop")
-                        .or(0)
-                        .later(),
-                whole("master_stop_timeout", 0, any, "old name of primary_stop_timeout")
-                        .later(),
+                whole("primary_stop_timeout", 0, any, "in synchronous mode: seconds after which a fast stop becomes an immediate one; 0: never").or(0),
+                whole("master_stop_timeout", 0, any, "old name of primary_stop_timeout"),
                 text("synchronous_mode", "off, on or quorum")
                         .or("off")
                         .oneOf("on", "off", "true", "false", "yes", "no", "0", "1", "quorum")
-                        .refused(noLeader, "on", "true", "yes", "1", "quorum"),
-                flag("synchronous_mode_strict", "rather no writes than none but the primary's")
-                        .or(false)
-                        .later(),
-                whole("synchronous_node_count", 0, any, "synchronous standbys wanted")
-                        .or(1)
-                        .later(),
+                        ,
+                flag("synchronous_mode_strict", "without a synchronous standby commits wait, instead of being on the primary alone").or(false),
+                whole("synchronous_node_count", 0, any, "how many standbys must confirm each commit").or(1),
                 flag("failsafe_mode", "stay primary without the store while all members answer")
                         .or(false)
                         .later(),

@@ -172,14 +172,14 @@ final class GlobalKeys {
                 flag("tags.clonefrom", "others should be cloned from this one")
                         .or(false)
                         .reloads(),
-                flag("tags.nosync", "never be a synchronous standby (no effect yet: synchronous modes come later)")
+                flag("tags.nosync", "never be a synchronous standby")
                         .or(false)
                         .reloads(),
                 whole(
                                 "tags.sync_priority",
                                 Integer.MIN_VALUE,
                                 Integer.MAX_VALUE,
-                                "order of choosing synchronous standbys (no effect yet)")
+                                "a higher one is preferred as synchronous standby; 0: never")
                         .or(1)
                         .reloads(),
                 text("tags.replicatefrom", "stream from this member").reloads(),

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.config;
 
+import org.pgregent.core.model.StandbyNames;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -50,7 +51,7 @@ public record LauncherConfig(
     private static final List<String> OVER_THE_CLUSTERS =
             PostgresKeys.names(PostgresKeys.shared("postgresql"), key -> !IN_PG_CONFIG.contains(key.name()));
 
-    private static final String RESERVED_NAME = "__patroni_strict_sync_replica_placeholder__";
+    private static final String RESERVED_NAME = StandbyNames.PLACEHOLDER;
 
     /** The section of the store that is used, and the module that reads it. */
     public record Store(String section, Map<String, Object> settings, DcsProvider provider) {

@@ -1,5 +1,7 @@
 package org.pgregent.launcher.rest;
 
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.SyncState;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;

@@ -1,5 +1,8 @@
 package org.pgregent.launcher.rest;
 
+import java.util.Set;
+import java.util.TreeSet;
+import org.pgregent.core.model.SyncSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

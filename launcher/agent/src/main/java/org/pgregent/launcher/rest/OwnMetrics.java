@@ -1,5 +1,6 @@
 package org.pgregent.launcher.rest;
 
+import org.pgregent.core.model.SyncState;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.rest;
 
+import org.pgregent.core.model.SyncSettings;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;

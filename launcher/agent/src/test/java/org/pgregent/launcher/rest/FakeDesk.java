@@ -63,7 +63,7 @@ final class FakeDesk implements OperatorDesk {
                         Optional.of(new Timeline(1)),
                         new Tags(tags),
                         watchdogFailed,
-                        false));
+                        false,false));
     }
 
     @Override

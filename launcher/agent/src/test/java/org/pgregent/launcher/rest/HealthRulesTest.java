@@ -98,9 +98,7 @@ class HealthRulesTest {
                 p.storeSeen(),
                 p.optime(),
                 p.maximumLag(),
-                true,
-                false,
-                Optional.empty());
+                true,false,SyncStatus.NONE,Optional.empty());
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
                 .allSatisfy(path -> assertThat(answer(path, unlocked)).isEqualTo(503));

@@ -84,9 +84,7 @@ class StatusJsonTest {
                 0,
                 Lsn.ZERO,
                 1_048_576,
-                true,
-                false,
-                Optional.empty());
+                true,false,SyncStatus.NONE,Optional.empty());
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(RestJson.write(StatusJson.of(stopped)))
@@ -138,7 +136,6 @@ class StatusJsonTest {
                 p.optime(),
                 p.maximumLag(),
                 p.alive(),
-                unguarded,
-                planned);
+                unguarded,p.sync(),planned);
     }
 }

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.rest;
 
+import org.pgregent.core.model.SyncState;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -47,9 +48,7 @@ public final class Statuses {
                 1795231699,
                 POSITION,
                 1_048_576,
-                true,
-                false,
-                Optional.empty());
+                true,false,SyncStatus.NONE,Optional.empty());
     }
 
     static NodeStatus replica() {
@@ -80,9 +79,7 @@ public final class Statuses {
                 1795231699,
                 POSITION,
                 1_048_576,
-                true,
-                false,
-                Optional.empty());
+                true,false,SyncStatus.NONE,Optional.empty());
     }
 
     static Replica row(String name) {
@@ -115,7 +112,7 @@ public final class Statuses {
                 pending,
                 Optional.empty(),
                 Optional.of(Instant.parse(started)),
-                OptionalInt.of(180006),
+                OptionalInt.of(180006), SyncState.NONE,
                 Optional.empty());
     }
 }

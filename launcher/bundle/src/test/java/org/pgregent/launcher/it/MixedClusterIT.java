@@ -28,7 +28,7 @@ class MixedClusterIT {
      * The shortest ttl that Patroni accepts, with the longest retry_timeout that fits: if the store does not answer for that
      * long, a Patroni leader steps down.
      */
-    private static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 9);
+    static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 9);
 
     @TempDir
     Path folder;
@@ -59,7 +59,8 @@ class MixedClusterIT {
     }
 
     /**
-     * The cluster has settings that this version does not support. The primary must go on as before when its agent is replaced
+     * The cluster has synchronous mode, a physical slot, and a logical slot, which this version does not support.
+     * The primary must go on as before when its agent is replaced
      * and when the pause ends.
      */
     @ParameterizedTest
@@ -68,7 +69,7 @@ class MixedClusterIT {
         try (ExternalStore store = new EtcdClusterIT().open(folder);
                 ClusterHarness harness = ClusterHarness.create("modes", 2, TIMERS)
                         .withDynamic("synchronous_mode", true)
-                        .withDynamic("slots", Map.of("barman", Map.of("type", "physical")))
+                        .withDynamic("slots", Map.of("barman", Map.of("type", "physical"), "changes", Map.of("database", "postgres", "plugin", "pgoutput")))
                         .withStore(store.section(), store.settings())) {
             DemoNode one = harness.nodes().get(0);
             DemoNode two = harness.nodes().get(1);
@@ -110,7 +111,7 @@ class MixedClusterIT {
             ctl.run("resume", "--wait");
             OperationsIT.await(harness, "pause", false);
             harness.awaitWhole();
-            harness.awaitInLog(one, "ERROR: synchronous_mode", "comes with a later version");
+            harness.awaitInLog(one, "ERROR: slots", "comes with a later version");
             // Longer than a lease. If the agent wrongly stopped PostgreSQL or dropped the slot,
             // it would have done so by now.
             TimeUnit.SECONDS.sleep(TIMERS.ttl() + 5);

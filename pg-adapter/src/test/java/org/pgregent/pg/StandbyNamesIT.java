@@ -1,0 +1,150 @@
+package org.pgregent.pg;
+
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.core.port.Postgres.StopMode;
+import java.util.Optional;
+import java.util.List;
+import java.util.TreeMap;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Timeout;
+import java.nio.file.Files;
+import org.pgregent.core.model.PostgresSettings;
+import java.util.Map;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.StandbyNames;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+import java.sql.SQLException;
+import org.pgregent.core.model.SyncState;
+import org.junit.jupiter.api.io.TempDir;
+import java.sql.DriverManager;
+import java.util.concurrent.FutureTask;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.pgregent.pg.PgFixture.LONG;
+import static org.pgregent.pg.PgFixture.await;
+
+/** What synchronous replication needs of a real PostgreSQL. */
+@Timeout(600)
+class StandbyNamesIT {
+
+    private static final StandbyNames B = StandbyNames.parse("\"node-b\"");
+
+    @TempDir
+    Path folder;
+
+    private static PostgresSettings managed(StandbyNames names, boolean replace, boolean strict) {
+        return PostgresSettings.NONE.with(new PostgresSettings.Synchronous(names, replace, strict));
+    }
+
+    @Test
+    void namesClientsAndCopies() throws Exception {
+        try (PgFixture a = new PgFixture(folder, "node-a").primary();
+                PgFixture b = new PgFixture(folder, "node-b")) {
+            a.sql("CREATE TABLE t (i int); CREATE ROLE app LOGIN PASSWORD 'app'");
+            a.keepSlotFor(b);
+            namesAreInForceLaterThanShown(a);
+            commitsWaitForTheStandbyAndNotForItsCopy(a, b);
+            aStoppedWalSenderMayGoByFormerNames(a);
+            strictModeRefusesClientsAfterAStart(a, b);
+            aRestartedStandbyAbstainsUntilItHasReplayedAll(a, b);
+
+            b.postgres.applyConfiguration(managed(B, true, true), LONG);
+            b.postgres.awaitStandbyNames(B, true, LONG);
+            b.postgres.promote(new Timeline(2), LONG);
+            assertThatThrownBy(() -> logInAsClient(b)).hasMessageContaining("rejects");
+        }
+    }
+
+    /** A stopped checkpointer stands for one that is busy with a checkpoint. */
+    private static void namesAreInForceLaterThanShown(PgFixture a) throws Exception {
+        a.sql("ALTER SYSTEM SET synchronous_standby_names = ''");
+        long checkpointer = Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
+        PgFixture.signal("STOP", checkpointer);
+        try {
+            a.postgres.applyConfiguration(managed(B, true, false), LONG);
+            assertThat(a.ask("SHOW synchronous_standby_names")).isEqualTo("\"node-b\"");
+            // Acknowledged, although there is no standby.
+            a.sql("INSERT INTO t VALUES (1)");
+            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(B, true, Duration.ofSeconds(1))).isInstanceOf(PostgresException.class);
+        } finally {
+            PgFixture.signal("CONT", checkpointer);
+        }
+        a.postgres.awaitStandbyNames(B, true, LONG);
+    }
+
+    private static void commitsWaitForTheStandbyAndNotForItsCopy(PgFixture a, PgFixture b) throws Exception {
+        FutureTask<String> commit = new FutureTask<>(() -> a.ask("INSERT INTO t VALUES (2) RETURNING i"));
+        new Thread(commit).start();
+        await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
+        b.postgres.cloneFrom(managed(B, false, false), Optional.of(a.upstream()), LONG);
+        assertThat(a.view().sync().waitingCommits()).isOne();
+
+        b.postgres.startReplica(managed(B, false, false), Optional.of(a.upstream()), LONG);
+        assertThat(commit.get()).isEqualTo("2");
+        assertThat(a.view().sync().senders()).singleElement().extracting(SyncState.Sender::slot).isEqualTo(Optional.of("node_b"));
+        assertThat(b.view().sync().names()).isEqualTo(StandbyNames.NONE);
+        try (PgPostgres nextAgent = new PgPostgres(b.config)) {
+            assertThat(PgFixture.look(nextAgent).sync().freshCopy()).isTrue();
+        }
+        b.postgres.noteCaughtUp();
+        assertThat(b.view().sync().abstains()).isFalse();
+    }
+
+    private static void aStoppedWalSenderMayGoByFormerNames(PgFixture a) throws Exception {
+        StandbyNames both = StandbyNames.parse("ANY 1 (\"node-b\",c)");
+        int sender = a.view().sync().senders().get(0).pid();
+        PgFixture.signal("STOP", sender);
+        try {
+            a.postgres.applyConfiguration(managed(both, true, false), LONG);
+            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(both, false, Duration.ofSeconds(1))).isInstanceOf(PostgresException.class);
+        } finally {
+            PgFixture.signal("CONT", sender);
+        }
+        a.postgres.awaitStandbyNames(both, false, LONG);
+    }
+
+    private static void strictModeRefusesClientsAfterAStart(PgFixture a, PgFixture b) throws Exception {
+        StandbyNames before = a.view().sync().names();
+        String rules = Files.readString(a.dataDir().resolve("pg_hba.conf"));
+        b.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.stop(StopMode.IMMEDIATE, LONG);
+        a.postgres.startPrimary(managed(B, false, true), LONG);
+        assertThat(a.view().sync().names()).isEqualTo(before);
+        assertThatThrownBy(() -> logInAsClient(a)).hasMessageContaining("rejects");
+
+        a.postgres.applyConfiguration(managed(B, true, true), LONG);
+        assertThatThrownBy(() -> logInAsClient(a)).hasMessageContaining("rejects");
+        assertThat(a.dataDir().resolve("pg_hba.conf")).as("the file that a copy would get").hasContent(rules);
+        b.postgres.startReplica(delayed(), Optional.of(a.upstream()), LONG);
+        await("streaming", () -> b.view().isStreaming());
+
+        a.postgres.admitClients(LONG);
+        logInAsClient(a);
+        assertThat(a.view().sync().clientsHeld()).isFalse();
+    }
+
+    private static PostgresSettings delayed() {
+        return new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "1h")), List.of());
+    }
+
+    private static void aRestartedStandbyAbstainsUntilItHasReplayedAll(PgFixture a, PgFixture b) throws Exception {
+        a.sql("INSERT INTO t VALUES (3)");
+        Lsn confirmed = a.view().sync().senders().get(0).flushed();
+        a.postgres.stop(StopMode.IMMEDIATE, LONG);
+        b.postgres.stop(StopMode.IMMEDIATE, LONG);
+        b.postgres.startReplica(delayed(), Optional.empty(), LONG);
+        assertThat(b.view().wal().position().orElseThrow()).isLessThan(confirmed);
+        assertThat(b.view().sync().abstains()).isTrue();
+
+        b.postgres.stop(StopMode.FAST, LONG);
+        b.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
+        await("the end of its WAL", () -> !b.view().sync().abstains());
+        assertThat(b.view().wal().position().orElseThrow()).isGreaterThanOrEqualTo(confirmed);
+    }
+
+    private static void logInAsClient(PgFixture node) throws SQLException {
+        DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + node.config.network().port() + "/postgres", "app", "app").close();
+    }
+}
