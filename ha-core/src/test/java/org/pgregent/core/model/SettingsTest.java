@@ -109,9 +109,7 @@ class SettingsTest {
 
     @Test
     void modesItCannotHonourAreNamed() {
-        assertThat(from(Map.of("synchronous_mode", "quorum")).unsupported()).containsExactly("synchronous_mode");
-        assertThat(from(Map.of("synchronous_mode", true)).unsupported()).containsExactly("synchronous_mode");
-        assertThat(from(Map.of("synchronous_mode", "off")).unsupported()).isEmpty();
+        assertThat(from(Map.of("synchronous_mode", "quorum")).unsupported()).isEmpty();
         assertThat(from(Map.of("standby_cluster", Map.of("host", "far"))).unsupported())
                 .containsExactly("standby_cluster");
         assertThat(from(Map.of("standby_cluster", Map.of("port", ""))).unsupported())
@@ -224,7 +222,7 @@ class SettingsTest {
                 .anySatisfy(w -> assertThat(w).contains("failsafe_mode is on").contains("counts as off"))
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.use_slots is 'maybe'"))
                 .anySatisfy(w ->
-                        assertThat(w).startsWith("synchronous_node_count is '-1', not a whole number of at least 0"));
+                        assertThat(w).startsWith("synchronous_node_count is -1, the least is 0"));
         assertThat(s.useSlots()).isTrue();
         assertThat(s.unsupported()).isEmpty();
     }

@@ -57,7 +57,7 @@ final class Liveness {
                 || cluster.operator().isPaused()
                 || cluster.store().isOut()
                 || cluster.store().isElecting()
-                || isHalfCutOff()
+                || isHalfCutOff() || living.stream().anyMatch(node -> node.postgres().sync.isReplaying())
                 || troubledUntil > now;
         if (excused) {
             disturbed();

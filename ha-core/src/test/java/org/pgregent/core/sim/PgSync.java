@@ -63,7 +63,7 @@ boolean showsWritten;
         foreign = Optional.empty();
         clientsHeld = primary && settings.isStrict();
         boolean replays = !primary && settings.synchronous().isPresent() && chance.nextBoolean();
-        replaysUntil = replays ? now() + chance.nextLong(5000 * MILLI) : 0;
+        replaysUntil = replays ? now() + chance.nextLong(node.cluster().faults().isOn() ? 40_000 * MILLI : MILLI) : 0;
     }
 
     void reload() {

@@ -1,5 +1,6 @@
 package org.pgregent.core.sim;
 
+import java.util.Comparator;
 import java.util.Optional;
 import java.util.SplittableRandom;
 
@@ -93,7 +94,7 @@ final class Strikes {
      */
     void promotionBegins(SimNode node, long nanos) {
         long ttl = cluster.setup().ttl().toNanos();
-        boolean outlivesTheLease = nanos > ttl;
+        boolean outlivesTheLease = nanos > ttl; if (cluster.promise().isActive() && does(Fault.NODE_CRASH) && chance.nextInt(3) == 0) { soonAfterItsPromotion(node); }
         if (faults.isOn() && outlivesTheLease && does(Fault.PAUSE) && chance.nextBoolean()) {
             faults.pause();
             cluster.scheduler().after(ttl, () -> {
@@ -109,6 +110,29 @@ final class Strikes {
                 }
             });
         }
+    }
+
+    /** A machine is about to crash. If it is the primary's, the standby with most WAL may go, too: for a moment, or for long. */
+    void withThePrimary(SimNode victim) {
+        if (!cluster.promise().isActive() || !victim.postgres().acceptsWrites() || chance.nextBoolean()) {
+            return;
+        }
+        long down = chance.nextBoolean() ? 0 : 3 * cluster.setup().ttl().toNanos() + 20 * SECOND;
+        cluster.nodes().stream()
+                .filter(node -> node.postgres().streaming)
+                .max(Comparator.comparing(node -> node.postgres().wal.lsn()))
+                .ifPresent(best -> faults.crashMachine(best, cluster.scheduler().now() + down));
+    }
+
+    /** The new primary dies after its first commits, and former ones come back with WAL that was never acknowledged. */
+    private void soonAfterItsPromotion(SimNode node) {
+        cluster.scheduler().after(chance.nextLong(6 * SECOND), () -> {
+            if (faults.isOn()) {
+                long back = chance.nextLong(cluster.setup().ttl().toNanos() / 2);
+                cluster.nodes().stream().filter(other -> other != node).forEach(other -> cluster.scheduler().after(back, other::startAgent));
+                faults.crashMachine(node, cluster.scheduler().now() + 2 * faults.duration());
+            }
+        });
     }
 
     /** A write of the key sync stays in the network, and the standbys that it names may be gone when it arrives. */

@@ -145,7 +145,7 @@ class SchemaCheckTest {
 
     @Test
     void aWrongDynamicValueIsOnlyAHint() {
-        Map<String, Object> dynamic = Map.of("ttl", "soon", "synchronous_mode", true, "loop_wait", 5);
+        Map<String, Object> dynamic = Map.of("ttl", "soon", "synchronous_mode", "sometimes", "loop_wait", 5);
         assertThat(lines(ERROR, Map.of("bootstrap", Map.of("dcs", dynamic)))).isEmpty();
         assertThat(lines(HINT, Map.of("bootstrap", Map.of("dcs", dynamic)))).hasSize(2);
         assertThat(SchemaCheck.ofDynamic(dynamic))

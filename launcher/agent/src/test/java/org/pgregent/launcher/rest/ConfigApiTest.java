@@ -163,16 +163,16 @@ class ConfigApiTest {
     @Test
     void aModeThatWouldLeaveTheClusterWithoutALeaderIsRefused() throws Exception {
         store("{\"ttl\": 30}");
-        Reply refused = api.patch(Map.of("ttl", 40, "synchronous_mode", true), true);
+        Reply refused = api.patch(Map.of("ttl", 40, "standby_cluster", Map.of("host", "far")), true);
         assertThat(refused.status()).isEqualTo(422);
-        assertThat(refused.body()).startsWith("synchronous_mode: ").endsWith("Nothing was changed");
+        assertThat(refused.body()).startsWith("standby_cluster: ").endsWith("Nothing was changed");
         assertThat(api.put(Map.of("slots", Map.of("kept", Map.of("type", "logical"))), true)
                         .body())
                 .startsWith("slots.kept (logical): ");
         assertThat(api.patch(Map.of("failsafe_mode", true), true).status()).isEqualTo(422);
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
 
-        store("{\"ttl\": 30, \"synchronous_mode\": true}");
+        store("{\"ttl\": 30, \"standby_cluster\": {\"host\": \"far\"}}");
         assertThat(api.patch(Map.of("ttl", 40), true).status())
                 .as("one that is there already holds nothing else up")
                 .isEqualTo(200);

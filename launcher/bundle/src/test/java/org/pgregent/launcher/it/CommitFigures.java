@@ -1,0 +1,43 @@
+package org.pgregent.launcher.it;
+
+/** The time of a commit in each mode, for docs/figures.md; {@code bin/measure-commits} runs it. */
+final class CommitFigures {
+
+    private static final int COMMITS = 3000;
+
+    private CommitFigures() {}
+
+    public static void main(String[] args) throws Exception {
+        for (String mode : List.of("off", "on", "strict", "quorum")) {
+            try (ClusterHarness harness = SyncSteps.inMode(ClusterHarness.create("commits", 3, new LocalCluster.Timers(30, 10, 10)), mode).started()) {
+                boolean quorum = mode.equals("quorum");
+                SyncSteps.awaitVoters(harness, quorum ? "/quorum" : "/sync", quorum ? 2 : mode.equals("off") ? 0 : 1);
+                DemoNode primary = harness.leader();
+                harness.execute(primary, "CREATE TABLE commits (i int)");
+                medianMillis(harness, primary);
+                double managed = medianMillis(harness, primary);
+                // In pause PostgreSQL goes on without its agent, with the names it has.
+                SyncSteps.patch(harness, "{\"pause\": true}");
+                OperationsIT.await(harness, "pause", true);
+                for (DemoNode node : harness.nodes()) {
+                    harness.killAgent(node);
+                }
+                System.out.printf("| %s | `%s` | %.2f ms | %.2f ms |%n", mode, harness.query(primary, SyncSteps.NAMES).orElseThrow(), managed, medianMillis(harness, primary));
+            }
+        }
+    }
+
+    private static double medianMillis(ClusterHarness harness, DemoNode primary) throws SQLException {
+        long[] nanos = new long[COMMITS];
+        try (Connection connection = harness.client().connect(primary);
+                PreparedStatement insert = connection.prepareStatement("INSERT INTO commits VALUES (1)")) {
+            for (int i = 0; i < COMMITS; i++) {
+                long began = System.nanoTime();
+                insert.executeUpdate();
+                nanos[i] = System.nanoTime() - began;
+            }
+        }
+        Arrays.sort(nanos);
+        return nanos[COMMITS / 2] / 1e6;
+    }
+}
