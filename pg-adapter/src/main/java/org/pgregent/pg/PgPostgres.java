@@ -112,10 +112,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.timelineCheck = new TimelineCheck(connections, controlData, new WalRecords(programs, config.dataDir()));
         ConfigChanges changes = new ConfigChanges(sql);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
-        this.observer = new Observer(
-                config, folder, process, controlData, files, probe, new ReplayedTimeline(timelineCheck), changes);
+        SkippedTimelines skipped = new SkippedTimelines(config.dataDir()); this.observer = new Observer(
+                config, folder, process, controlData, files, probe, new ReplayedTimeline(timelineCheck, skipped), changes);
         this.slots = new Slots(sql);
-        SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
+        
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(config.folders().stateDir(), process, sql, skipped);
         this.scripts = new PgScripts(config);
@@ -231,8 +231,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
         requirePresent();
-        if (Files.exists(config.dataDir().resolve("backup_label"))) {
-            // A person may have restored it.
+        if (settings.synchronous().isPresent() && Files.exists(config.dataDir().resolve("backup_label"))) {
+            // Also after pg_rewind, and if a person has restored a backup.
             freshCopy.set(true);
         }
         server.start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
@@ -282,7 +282,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             timelineCheck.requireAnswerOf(
                     source.orElseThrow(() -> new PostgresException(folder.interrupted())), deadline);
         }
-        freshCopy.set(true); replicas.run(settings, source, deadline);
+        freshCopy.set(settings.synchronous().isPresent()); replicas.run(settings, source, deadline);
         files.makeStandby();
         folder.finished();
         // Should the rest fail, the copy is there all the same, and each start writes the files anew.

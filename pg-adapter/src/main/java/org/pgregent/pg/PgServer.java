@@ -35,7 +35,8 @@ import org.slf4j.LoggerFactory;
 final class PgServer {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgServer.class);
-    private static final Duration POLL = Duration.ofMillis(10);
+    private static final Duration RELOAD = Duration.ofSeconds(5);
+private static final Duration POLL = Duration.ofMillis(10);
 private static final Duration MAKING_READY = Duration.ofMinutes(10);
 
     private final PgConfig config;
@@ -245,12 +246,20 @@ gate.around(clientsHeld.isSet(), () -> { process.start(
 
     private void reloadAndWait(boolean holdClients, Deadline deadline) throws PostgresException, InterruptedException {
         
+        Deadline soon = deadline.atMost(RELOAD);
         gate.around(holdClients, () -> {
-            String before = changes.lastRead(deadline);
-            signalReload(deadline);
+            String before;
+            try {
+                before = changes.lastRead(soon);
+            } finally {
+                // Waiting commits may have used up all connections, and only the new names can end that.
+                signalReload(deadline);
+            }
             while (changes.lastRead(deadline).equals(before)) {
-                deadline.require("waiting until PostgreSQL has read its configuration");
-                deadline.pause(POLL);
+                if (soon.hasPassed()) {
+                    throw new PostgresException("PostgreSQL does not take its configuration: correct the errors that the view pg_file_settings shows");
+                }
+                soon.pause(POLL);
             }
         });
     }

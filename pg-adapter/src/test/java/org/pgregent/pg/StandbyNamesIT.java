@@ -1,5 +1,6 @@
 package org.pgregent.pg;
 
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Postgres.StopMode;
 import java.util.Optional;
@@ -54,6 +55,30 @@ class StandbyNamesIT {
             b.postgres.awaitStandbyNames(B, true, LONG);
             b.postgres.promote(new Timeline(2), LONG);
             assertThatThrownBy(() -> logInAsClient(b)).hasMessageContaining("rejects");
+        }
+    }
+
+    /** Without a WAL receiver only a replication connection tells the timeline, and pg_control still has the former one. */
+    @Test
+    void aStandbyThatCannotTellItsTimelineAbstains() throws Exception {
+        try (PgFixture a = new PgFixture(folder, "node-a").primary();
+                PgFixture b = new PgFixture(folder, "node-b")) {
+            b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
+            PostgresSettings noReplication = new PostgresSettings(new TreeMap<>(), Map.of("use_slots", false), List.of("host all all all md5"));
+            a.postgres.stop(StopMode.FAST, LONG);
+            a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
+            a.postgres.promote(new Timeline(2), LONG);
+            b.postgres.startReplica(noReplication, Optional.of(a.upstream()), LONG);
+            await("timeline 2", () -> b.view().wal().timeline().equals(Optional.of(new Timeline(2))));
+            a.postgres.stop(StopMode.IMMEDIATE, LONG);
+            await("the end of streaming", () -> !b.view().isStreaming());
+
+            assertThat(b.view().wal().timeline()).contains(new Timeline(2));
+            assertThat(b.view().sync().abstains()).isFalse();
+            try (PgPostgres nextAgent = new PgPostgres(b.config)) {
+                PostgresView seen = PgFixture.look(nextAgent);
+                assertThat(seen.sync().abstains()).isEqualTo(seen.wal().timeline().orElseThrow().number() < 2);
+            }
         }
     }
 

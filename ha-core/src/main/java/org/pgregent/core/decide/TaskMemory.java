@@ -41,8 +41,8 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
             next.remove(TaskKind.PROMOTE);
         }
         if (s.iLead() && s.memory().leader().lease().isEmpty()) {
-            // pre_promote is asked again for each leader key.
-            next.remove(TaskKind.PRE_PROMOTE);
+            // These are tried again for each leader key.
+            next.remove(TaskKind.PRE_PROMOTE); next.keySet().removeIf(TaskKind::isOfSynchronousMode);
         }
         Optional<TaskView> ended = s.justEnded();
         ended.ifPresent(task -> note(task, s, next));

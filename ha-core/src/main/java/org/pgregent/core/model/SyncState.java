@@ -10,10 +10,10 @@ import java.util.List;
  * @param waitingCommits sessions that wait for a synchronous standby
  * @param clientsHeld strict mode: new sessions are refused until a standby has all WAL of this primary
  * @param freshCopy the data was copied anew and has not caught up with a leader since, so it may lack commits that this node confirmed
- * @param replaying a restarted standby has not reached the end of its own WAL yet, so it tells less than it has
+ * @param understates this standby may have more WAL than it tells: it has not replayed its own since its start, or cannot tell its timeline
  */
 public record SyncState(
-        StandbyNames names, List<Sender> senders, int waitingCommits, boolean clientsHeld, boolean freshCopy, boolean replaying) {
+        StandbyNames names, List<Sender> senders, int waitingCommits, boolean clientsHeld, boolean freshCopy, boolean understates) {
 
     public static final SyncState NONE = new SyncState(StandbyNames.NONE, List.of(), 0, false, false, false);
 
@@ -31,6 +31,6 @@ public record SyncState(
 
     /** This node's position says nothing about the commits it has confirmed, so it gives no vote. */
     public boolean abstains() {
-        return freshCopy || replaying;
+        return freshCopy || understates;
     }
 }

@@ -156,12 +156,12 @@ public final class Race {
     }
 
     /**
-     * Whether this node stands back if that member is ahead. In synchronous mode only for voters. The leader in the key sync stands back
-     * for none: it needs no votes, and the other one may never get them.
+     * Whether this node stands back if that member is ahead. In synchronous mode only for voters. The leader in the key sync needs
+     * no votes, so it stands back only if the other one can get them: its own disk may have been set back to a snapshot.
      */
     public static boolean isRival(Situation s, PeerAnswer peer) {
         return Eligibility.unavailable(Candidate.of(peer)).isEmpty()
-                && s.sync().map(sync -> sync.isVoter(peer.name()) && !peer.abstains() && !sync.isLeader(s.me())).orElse(true);
+                && s.sync().map(sync -> sync.isVoter(peer.name()) && !peer.abstains() && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.canBeHad(s, sync))).orElse(true);
     }
 
     /** Why this member should rather lead than this node, if it should. */

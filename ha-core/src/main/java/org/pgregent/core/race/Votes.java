@@ -1,5 +1,6 @@
 package org.pgregent.core.race;
 
+import org.pgregent.core.model.Timeline;
 import java.util.Optional;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.NodeName;
@@ -17,7 +18,18 @@ final class Votes {
     private Votes() {}
 
     static int needed(Situation s) {
-        return s.sync().map(sync -> sync.votesNeededBy(s.me())).orElse(0);
+        return s.sync().map(sync -> Math.max(sync.votesNeededBy(s.me()), patroniLedSince(s) ? sync.quorum() : 0)).orElse(0); }
+
+    /** In quorum mode Patroni promotes before it writes the key sync, so the leader named there may lack commits. */
+    private static boolean patroniLedSince(Situation s) {
+        Optional<Timeline> ours = s.cluster().status().flatMap(status -> status.value().timeline());
+        return s.behindTheClusterTimeline() && !ours.equals(s.cluster().lastTimelineTaken());
+    }
+
+    /** Enough voters answer to elect one of them, together with this node. */
+    static boolean canBeHad(Situation s, SyncView sync) {
+        long voters = s.node().peers().answers().stream().filter(answer -> sync.isVoter(answer.name()) && answer.reachable() && !answer.abstains()).count();
+        return voters >= sync.quorum();
     }
 
     /** Why the members' answers are not enough; empty if they are. */

@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.SyncSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -27,11 +28,11 @@ final class Election {
         if (!s.isInLeadersRole() || s.busy()) {
             return Optional.empty();
         }
-        if (s.behindTheClusterTimeline()) {
+        if (s.behindTheClusterTimeline() || anotherClaimedSync(s)) {
             String why = "My timeline %s is behind last known cluster timeline %s"
                     .formatted(
                             s.postgres().wal().timeline().orElseThrow(),
-                            s.cluster().timeline().orElseThrow());
+                            (s.behindTheClusterTimeline() ? s.cluster().timeline() : s.cluster().lastTimelineTaken()).orElseThrow());
             return s.paused() ? s.waitBecause(why) : s.start(new Action.StopPostgres(true), "demoting self: " + why);
         }
         if (!s.leaseHasTime()) {
@@ -44,6 +45,12 @@ final class Election {
                     "demoting self: " + barred.get().because());
         }
         return s.then(new Action.AcquireLeadership(), "acquired session lock as a leader");
+    }
+
+    /** Example: n2 was promoted, acknowledged commits, and died before it wrote the history key. A person starts n1 as primary. */
+    private static boolean anotherClaimedSync(Situation s) {
+        return s.sync().filter(sync -> !sync.isLeader(s.me())).isPresent()
+                && s.place().flatMap(mine -> s.cluster().lastTimelineTaken().filter(mine.timeline()::isBefore)).isPresent();
     }
 
     static Optional<Decision> notAllowed(Situation s) {
@@ -61,6 +68,10 @@ final class Election {
             return s.waitBecause(
                     "not racing for leadership: %s in the dynamic configuration cannot be honoured by this version"
                             .formatted(String.join(", ", s.settings().unsupported())));
+        }
+        boolean modeUnknown = s.cluster().syncMode() != SyncSettings.Mode.OFF && s.cluster().activeSync().isPresent() && s.sync().isEmpty();
+        if (modeUnknown && !s.postgres().isPrimary()) {
+            return s.waitBecause("not racing for leadership: the cluster's configuration has synchronous_mode, and cannot be used here: correct it as the log says");
         }
         if (s.node().tags().noFailover() && !s.postgres().isPrimary()) {
             return s.waitBecause("following a different leader because I am not allowed to promote");

@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.SyncView;
@@ -35,7 +36,7 @@ final class SyncLeader {
 
     /** Continues in {@link Maintenance#configuration}, which gives the names back to the user. */
     static Optional<Decision> switchOff(Situation s) {
-        return s.iLead() && !s.settings().sync().isOn() && s.cluster().activeSync().isPresent()
+        return s.iLead() && !s.settings().sync().isOn() && s.cluster().syncMode() == SyncSettings.Mode.OFF && s.cluster().activeSync().isPresent()
                 ? s.then(new Action.DeleteSync(s.cluster().sync().orElseThrow().version()), "Disabled synchronous replication")
                 : Optional.empty();
     }
@@ -58,17 +59,25 @@ final class SyncLeader {
         if (s.postgres().sync().freshCopy()) {
             return unmark(s);
         }
+        return firstNames(s, sync);
+    }
+
+    private static Optional<Decision> firstNames(Situation s, SyncView sync) {
         StandbyNames names = sync.leastNames(s.settings().sync());
         boolean strict = s.settings().sync().strict();
-        if (!memory.has(names, Phase.SET) || strict && !s.postgres().sync().clientsHeld()) {
-            return set(s, names).or(() -> giveUp(s, TaskKind.SET_STANDBY_NAMES));
-        }
-        if (names.isEmpty() || memory.has(names, Phase.IN_FORCE)) {
+        boolean isSet = s.memory().sync().has(names, Phase.SET) && (!strict || s.postgres().sync().clientsHeld());
+        if (isSet && (names.isEmpty() || s.memory().sync().has(names, Phase.IN_FORCE))) {
             return Optional.empty();
         }
-        // A busy checkpointer must not hold up a failover. Without voters all names are safe.
-        String late = "the names are not in force yet" + s.lastFailure(TaskKind.AWAIT_STANDBY_NAMES);
-        return await(s, names).or(() -> strict ? s.waitBecause("not promoting: " + late, RunningTask.SOON) : write(s, SyncView.alone(s.me()), late));
+        TaskKind next = isSet ? TaskKind.AWAIT_STANDBY_NAMES : TaskKind.SET_STANDBY_NAMES;
+        String late = "the names are not in force yet" + s.lastFailure(next);
+        if (!strict && s.memory().failure(next).isPresent()) {
+            // A busy checkpointer or a wrong file must not hold up a failover. Without voters all names are safe.
+            return sync.voters().isEmpty() ? Optional.empty() : write(s, SyncView.alone(s.me()), late);
+        }
+        return isSet
+                ? await(s, names).or(() -> s.waitBecause("not promoting: " + late, RunningTask.SOON))
+                : set(s, names).or(() -> giveUp(s, next));
     }
 
     /** Without this write the former leader, which needs no votes, could come back and lead without the commits of this one. */

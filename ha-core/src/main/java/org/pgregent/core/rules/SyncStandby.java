@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.decide.StandbyMemory;
 import java.util.List;
@@ -28,7 +29,7 @@ final class SyncStandby {
             boolean justAsked = s.node().peers().askedNanos().filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0).isPresent();
             return justAsked
                     ? Optional.empty()
-                    : s.then(new Action.AskPeers(List.of(s.leaderMember().orElseThrow().name())), "a fresh copy is no synchronous standby before it has caught up: asking the leader how far it is");
+                    : s.then(new Action.AskPeers(List.of(s.leaderMember().orElseThrow().name())), "a fresh copy is no synchronous standby before it has caught up: asking the leader how far it is, at " + s.leaderMember().flatMap(MemberView::apiUrl).orElse("an unknown address"));
         }
         boolean reached = s.place().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
         return reached && !s.backingOff(TaskKind.NOTE_CAUGHT_UP)

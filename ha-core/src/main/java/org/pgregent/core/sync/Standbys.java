@@ -37,7 +37,10 @@ public final class Standbys {
 
     private static boolean isEligible(Situation s, SyncView sync, MemberView member) {
         String name = member.name().value();
-        boolean cascaded = member.tags().replicateFrom().filter(upstream -> !upstream.equals(name) && !senders(s, upstream).isEmpty()).isPresent();
+        // It is about to stream from that other member.
+        boolean cascaded = member.tags().replicateFrom().filter(upstream -> !upstream.equals(name))
+                .filter(upstream -> s.cluster().members().stream().anyMatch(other -> other.name().value().equals(upstream) && other.isRunning() && streams(s, other)))
+                .isPresent();
         // After a start or a promotion the voters need a moment to connect. Without them commits would not wait.
         boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
         return !sync.isLeader(member.name())
@@ -45,7 +48,14 @@ public final class Standbys {
                 && !member.tags().noSync()
                 && !cascaded
                 && isUnambiguous(s, name)
-                && (expected || !senders(s, name).isEmpty());
+                && (expected || streams(s, member)); }
+
+    private static boolean streams(Situation s, MemberView member) {
+        return senders(s, member.name().value()).stream().anyMatch(sender -> !s.settings().useSlots() || hasSlotOf(sender, member));
+    }
+
+    private static boolean hasSlotOf(Sender sender, MemberView member) {
+        return sender.slot().equals(Optional.of(member.name().slotName()));
     }
 
     /** PostgreSQL takes N2 for n2, and the key sync separates names by commas. */
@@ -81,8 +91,8 @@ public final class Standbys {
      */
     public static List<Sender> foreign(Situation s, MemberView member) {
         List<Sender> named = senders(s, member.name().value());
-        Optional<String> slot = Optional.of(member.name().slotName());
-        boolean tooMany = named.size() > (member.saysDown() && s.settings().useSlots() ? 0 : 1);
-        return tooMany ? named.stream().filter(sender -> !sender.slot().equals(slot)).toList() : List.of();
+        boolean apart = !member.replicationState().equals(Optional.of("streaming"));
+        boolean tooMany = named.size() > (apart && s.settings().useSlots() ? 0 : 1);
+        return tooMany ? named.stream().filter(sender -> !hasSlotOf(sender, member)).toList() : List.of();
     }
 }

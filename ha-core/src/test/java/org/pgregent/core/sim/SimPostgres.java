@@ -180,8 +180,7 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no backup to copy from"));
         SimThread thread = enter("clone", 30 * MILLI);
-        requireFillable("clone"); pg.sync.freshCopy = true;
-        SimNode from = cluster.node(source.host());
+        requireFillable("clone"); pg.sync.freshCopy = settings.synchronous().isPresent(); SimNode from = cluster.node(source.host());
         pg.folder = DataDir.UNFINISHED;
         work(thread, "pg_basebackup", 1500 * MILLI, 6000 * MILLI, timeout, () -> serves(from));
         pg.copied(from.postgres(), from.postgres().control);
@@ -246,7 +245,7 @@ final class SimPostgres extends SimPort implements Postgres {
                             "postgres: pg_rewind: source and target are on the same timeline, no rewind required");
         } else if (from.postgres().isCheckpointed()) {
             cluster.trace().add(node.name(), "postgres: rewound from " + pg.wal + " to " + from.postgres().wal);
-            pg.copied(from.postgres(), "in archive recovery"); pg.sync.freshCopy = true;
+            pg.copied(from.postgres(), "in archive recovery"); pg.sync.freshCopy |= settings.synchronous().isPresent();
         } else {
             // pg_rewind reads the source's timeline from its last checkpoint, so it finds no difference.
             cluster.trace().add(node.name(), "postgres: pg_rewind saw the source on its old timeline and did nothing");

@@ -106,14 +106,13 @@ boolean fresh = freshCopy.isSet();
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
-        ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE); return new PostgresView(
+        ReplayedTimeline.Corrected place = row.map(seen -> wal(postmaster.orElseThrow().id(), seen, deadline)).orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true)); ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE); return new PostgresView(
                 dataDir,
                 state,
                 row.map(ProbeRow::role),
                 files.isStandby(),
                 postmaster.map(ProcFs.Stat::id),
-                row.map(seen -> wal(postmaster.orElseThrow().id(), seen, deadline))
-                        .orElse(Wal.UNKNOWN),
+                place.wal().replayPaused() ? place.wal().withShortage(shortage(row.orElseThrow(), deadline)) : place.wal(),
                 control,
                 row.isPresent() ? files.upstreamOf(row.get().conninfo()) : files.upstream(),
                 row.flatMap(Observer::replicationState),
@@ -123,14 +122,13 @@ boolean fresh = freshCopy.isSet();
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
                 row.map(ProbeRow::started),
-                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()), new SyncState(sync.names(), sync.sendersBy(applied.synchronousCommit()), sync.waitingCommits(), applied.clientsHeld(), fresh, sync.replaying()),
+                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()), new SyncState(sync.names(), sync.sendersBy(applied.synchronousCommit()), sync.waitingCommits(), applied.clientsHeld(), fresh, sync.replaying() || !place.sure()),
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 
-    private Wal wal(String postmasterId, ProbeRow row, Deadline deadline) {
+    private ReplayedTimeline.Corrected wal(String postmasterId, ProbeRow row, Deadline deadline) {
         boolean doubtful = row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
-        Wal wal = doubtful ? replayedTimeline.correct(postmasterId, row.wal(), deadline) : row.wal();
-        return wal.replayPaused() ? wal.withShortage(shortage(row, deadline)) : wal;
+        return doubtful ? replayedTimeline.correct(postmasterId, row.wal(), deadline) : replayedTimeline.seen(postmasterId, row.wal());
     }
 
     /** Before replay pauses for it, it writes to pg_control what the primary has. A person who pauses it changes nothing there. */

@@ -23,14 +23,23 @@ public final class ReplayedTimeline {
     private record Known(String postmasterId, Optional<Lsn> received, Optional<Lsn> replayed, Timeline timeline) {}
 
     private final TimelineCheck check;
-    private volatile Known known;
+    private final SkippedTimelines histories; private volatile Known known; private volatile Known streamed;
 
-    public ReplayedTimeline(TimelineCheck check) {
+    /** @param sure false: the standby may be on a later timeline, so its position must not count as a vote */
+    record Corrected(Wal wal, boolean sure) {}
+
+    public ReplayedTimeline(TimelineCheck check, SkippedTimelines histories) { this.histories = histories;
         this.check = check;
     }
 
+    /** While it streams. */
+    Corrected seen(String postmasterId, Wal wal) {
+        streamed = new Known(postmasterId, wal.received(), wal.replayed(), wal.timeline().orElseThrow());
+        return new Corrected(wal, true);
+    }
+
     /** The view with the timeline corrected, if it could be learned; never a lower one than it has. */
-    Wal correct(String postmasterId, Wal wal, Deadline deadline) {
+    Corrected correct(String postmasterId, Wal wal, Deadline deadline) {
         Known last = known;
         if (last == null
                 || !last.postmasterId.equals(postmasterId)
@@ -41,11 +50,15 @@ public final class ReplayedTimeline {
                 last = new Known(postmasterId, wal.received(), wal.replayed(), timeline);
                 known = last;
             } catch (PostgresException e) {
-                LOG.debug("the timeline comes from pg_control", e);
-                return wal;
+                LOG.debug("the timeline comes from pg_control, or from the last WAL receiver", e);
+                Known before = streamed;
+                Wal best = before != null && before.postmasterId.equals(postmasterId) ? atLeast(before.timeline, wal) : wal;
+                return new Corrected(best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
             }
         }
-        Timeline asked = last.timeline;
+        return new Corrected(atLeast(last.timeline, wal), true); }
+
+private static Wal atLeast(Timeline asked, Wal wal) {
         return new Wal(
                 wal.written(),
                 wal.received(),

@@ -1,5 +1,6 @@
 package org.pgregent.pg.observe;
 
+import org.pgregent.core.model.Timeline;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
@@ -76,6 +77,16 @@ public final class SkippedTimelines {
             }
         }
         return names;
+    }
+
+    /** Whether pg_wal has the history file of a later timeline; also if that cannot be told. */
+    boolean knowsLaterThan(Timeline timeline) {
+        try {
+            return histories().stream().anyMatch(file -> file.getFileName().toString().compareTo(name(timeline.number())) > 0);
+        } catch (IOException e) {
+            LOG.debug("cannot look for history files", e);
+            return true;
+        }
     }
 
     boolean isArchived(String name) {
