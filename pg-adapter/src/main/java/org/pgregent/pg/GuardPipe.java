@@ -29,8 +29,11 @@ final class GuardPipe implements AutoCloseable {
     private static final Duration GLANCE = Duration.ofMillis(20);
     private static final String CLOSED = "closed";
 
-    /** @param agreed false: refused */
-    record Answer(boolean agreed, Optional<Long> deadlineMillis) {}
+    /**
+     * @param agreed false: refused
+     * @param watchdog the state of the device, if the command named one and the guard's version knows watchdogs
+     */
+    record Answer(boolean agreed, Optional<Long> deadlineMillis, Optional<String> watchdog) {}
 
     private final RandomAccessFile commands;
     private final RandomAccessFile answers;
@@ -109,7 +112,7 @@ final class GuardPipe implements AutoCloseable {
 
     private void hear(String line) {
         String[] parts = line.split(" ");
-        if (parts.length != 3) {
+        if (parts.length != 3 && parts.length != 4) {
             LOG.warn("the guard said something unexpected: '{}'", line);
             return;
         }
@@ -118,7 +121,8 @@ final class GuardPipe implements AutoCloseable {
                 unanswered = 0;
                 answer = new Answer(
                         parts[0].equals("ok"),
-                        parts[2].equals("none") ? Optional.empty() : Optional.of(Long.parseLong(parts[2])));
+                        parts[2].equals("none") ? Optional.empty() : Optional.of(Long.parseLong(parts[2])),
+                        parts.length == 4 ? Optional.of(parts[3]) : Optional.empty());
                 news.notifyAll();
             }
         }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.GuardView;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Deadman;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.AtomicFiles;
@@ -36,6 +37,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
 
     private final PgConfig config;
     private final Path folder;
+    private final Watchdog watchdog;
     private ProcFs.Stat guard;
     private GuardPipe pipe;
     private Optional<Long> deadlineNanos = Optional.empty();
@@ -44,12 +46,35 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     public GuardProcess(PgConfig config) {
         this.config = config;
         this.folder = config.folders().stateDir().resolve("guard");
+        this.watchdog = new Watchdog(folder.resolve("watchdog"));
+    }
+
+    /** From any thread; in force from the next {@link #onPass} on. Without this call no hardware watchdog is used. */
+    public void use(WatchdogConfig wanted) {
+        watchdog.use(wanted);
+    }
+
+    /** To be called in each pass, before its action: the watchdog's timeout depends on the cluster's timers. */
+    public synchronized void onPass(Settings settings, boolean mayBeWritable) {
+        watchdog.plan(settings);
+        if ((!mayBeWritable || settings.paused()) && !observe().isArmed() && (isOnDuty() || isGone())) {
+            watchdog.stopIfLeftRunning();
+        }
+    }
+
+    private boolean isGone() {
+        try {
+            return former().isEmpty();
+        } catch (IOException e) {
+            LOG.debug("the guard's pid file cannot be read", e);
+            return false;
+        }
     }
 
     /** A guard that was stopped (SIGSTOP) lives and guards nothing. One that cannot be looked at does not count either. */
     @Override
     public synchronized GuardView observe() {
-        return isOnDuty() ? new GuardView(true, deadlineNanos) : GuardView.ABSENT;
+        return isOnDuty() ? new GuardView(true, deadlineNanos, watchdog.hasFailed()) : GuardView.ABSENT;
     }
 
     private boolean isOnDuty() {
@@ -115,18 +140,43 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         // Both rounded to the safe side.
         long deadlineMillis = Math.floorDiv(newDeadlineNanos, NANOS_PER_MILLI);
         long marginMillis = (killMargin.toNanos() + NANOS_PER_MILLI - 1) / NANOS_PER_MILLI;
-        Optional<GuardPipe.Answer> answer =
-                tell("deadline", " " + deadlineMillis + " " + marginMillis, Deadline.in(timeout));
-        return answer.filter(GuardPipe.Answer::agreed).isPresent();
+        Deadline deadline = Deadline.in(timeout);
+        String device = watchdog.beforeArming();
+        Optional<GuardPipe.Answer> answer = tell(
+                        "deadline", " " + deadlineMillis + " " + marginMillis + device, deadline)
+                .filter(GuardPipe.Answer::agreed);
+        if (answer.isEmpty()) {
+            return false;
+        }
+        if (!device.isEmpty() && answer.get().watchdog().isEmpty()) {
+            return replaceOlderVersion(deadline);
+        }
+        answer.get().watchdog().ifPresentOrElse(watchdog::reported, watchdog::closed);
+        return true;
+    }
+
+    private boolean replaceOlderVersion(Deadline deadline) {
+        LOG.info("the guard {} is of a version without the hardware watchdog: replacing it", guard.pid());
+        try {
+            replace(guard, deadline);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+        return ensure(deadline.left()) && observe().isArmed();
     }
 
     @Override
     public synchronized boolean disarm(Duration timeout) {
         // Whether the guard heard it or not, from here on the former deadline does not count.
         deadlineNanos = Optional.empty();
-        return tell("disarm", "", Deadline.in(timeout))
+        boolean disarmed = tell("disarm", "", Deadline.in(timeout))
                 .filter(GuardPipe.Answer::agreed)
                 .isPresent();
+        if (disarmed) {
+            watchdog.closed();
+        }
+        return disarmed;
     }
 
     @Override
@@ -276,6 +326,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         if (pipe != null) {
             pipe.close();
         }
+        watchdog.guardLost();
         pipe = null;
         guard = null;
         deadlineNanos = Optional.empty();

@@ -7,10 +7,15 @@
 # the first deadline until the server is killed it reads and writes nothing outside /proc), not a fork (all of it is done with what
 # bash has built in), not a free file descriptor. Times are those of /proc/uptime, which neither jumps nor stops while the machine
 # sleeps, in milliseconds; the agent reads the same clock.
+# One exception: the timeout of a hardware watchdog is set by perl, because bash has no ioctl.
 #
 # Commands come through the fifo "commands", one a line, each with a number that the answer repeats:
 #   deadline N D G    by D no process of the data folder lives: asked to quit at D - G, killed at D - G/2.
 #                     The latest command counts, also with an earlier D (a shorter lease).
+#   deadline N D G W LEAST DRIVER DEVICE
+#                     the same, with the hardware watchdog DEVICE (each byte as \xNN) set to W seconds at most. A device that
+#                     can only do less than LEAST seconds is not used. The answer has a fourth word: the device's timeout, "closed",
+#                     or why it cannot be used. Without these arguments the device is closed.
 #   disarm N          no deadline any more
 #   ping N
 #   quit N            ends the guard and removes its fifos
@@ -41,6 +46,10 @@ report=                 # what was done, for the log
 postmaster=             # its pid, if it was found
 declare -A prey=()      # pid -> start time, of all that is to die
 declare -A parent=()    # pid -> parent, of one look
+device= driver=         # file descriptor 6 is this hardware watchdog
+period=0 requested=0    # its timeout, and the one it was asked for, in seconds
+fed=0 planned=          # when its last keepalive was written; the command that it was set for
+watchdog=closed         # the fourth word of the answer
 
 say() { printf '%s %s [%s] %s\n' "${EPOCHSECONDS}" guard "$$" "$*"; }
 
@@ -160,6 +169,63 @@ kill_all() {
     for pid in "${!prey[@]}"; do slay KILL "$pid" && report+=" killed:$pid"; done
 }
 
+# "V" before the close stops the device's timer. If the guard is killed, the timer goes on.
+close_device() {
+    [[ -z $device ]] || { printf V >&6; exec 6>&-; }
+    device= planned= period=0 requested=0 watchdog=${1:-closed}
+}
+
+# Sets period to the timeout that the device has afterwards: it may round, or have a fixed one.
+set_period() {
+    local patience
+    requested=$1 period=
+    if [[ $driver == testing ]]; then printf 'Ctimeout=%d\n' "$1" >&6 && period=$1; return; fi
+    # If perl hangs, PostgreSQL must still be asked to quit at D - G.
+    patience=$(( deadline - margin - now ))
+    printf -v patience '%d.%03d' $(( patience / 1000 )) $(( patience % 1000 ))
+    # WDIOC_SETTIMEOUT, or else WDIOC_GETTIMEOUT, which has another number on PowerPC.
+    read -r -t "$patience" period < <(exec perl -e '$t = pack "i", shift;
+        ioctl(STDIN, 0xC0045706, $t) || ioctl(STDIN, 0x80045707, $t) || ioctl(STDIN, 0x40045707, $t) or exit 1;
+        print unpack("i", $t), "\n"' "$1" <&6)
+    (( $? <= 128 )) || kill -KILL $!
+    (( period > 0 ))
+}
+
+# Opens the device, and gives it a timeout that ends by D - G/4. Arguments: W LEAST DRIVER DEVICE.
+set_device() {
+    local path room seconds
+    printf -v path %b "$4"
+    [[ $path == "$device" && $3 == "$driver" ]] || close_device
+    now
+    [[ -n $path && $planned != "$deadline $*" ]] && (( now < deadline - margin )) || return
+    if [[ -z $device ]]; then
+        # Opened for writing, a missing device would become a file.
+        [[ -c $path || -p $path ]] && exec 6<>"$path" || { watchdog=unopened; return; }
+        device=$path driver=$3
+    fi
+    room=$(( (deadline - margin / 4 - now) / 1000 )); (( room < 1 )) && room=1
+    seconds=$(( $1 < room ? $1 : room ))
+    # The room varies with the time that a renewal takes; one second more of it is not worth a fork.
+    if (( ! period || period > room || seconds != requested && (seconds == $1 || seconds > requested + 1) )); then
+        set_period "$seconds" || { close_device unset; return; }
+        (( period <= room )) || { close_device long; return; }
+        (( period >= seconds || period >= $2 )) || { close_device short; return; }
+    fi
+    planned="$deadline $*" watchdog=$period fed=0
+    feed
+}
+
+# Writes keepalives for as long as the reset that follows the last one comes by D - G/4. That is after the kill at D - G/2, so a
+# machine is reset only if the guard could not end PostgreSQL. May shorten wait, to be there for the last one.
+feed() {
+    [[ -n $device ]] || return
+    now
+    local left=$(( deadline - margin / 4 - period * 1000 - now ))
+    (( left >= 0 )) || return
+    if (( now - fed >= 1000 || period < 4 || left < 300 )); then printf 1 >&6; fed=$now; fi
+    if (( left > 30 && wait > left - 20 )); then wait=$(( left - 20 )); fi
+}
+
 # One step of what the time asks for. Sets wait, in milliseconds.
 act() {
     now
@@ -167,22 +233,25 @@ act() {
     if (( now < deadline - margin )); then
         # Not one long sleep: timers stand still while the machine sleeps, this clock does not.
         wait=$(( deadline - margin - now )); (( wait > 250 )) && wait=250
+        feed
         return
     fi
     if (( ! asked )); then ask_to_quit; fi
     now
     if (( now < deadline - margin / 2 )); then
         if (( busy )); then scan; fi
+        (( busy )) || close_device
         wait=20
         return
     fi
     if (( busy || now - searched >= 500 )) || peek; then kill_all; fi
+    (( busy )) || close_device
     wait=$(( busy ? 20 : 50 ))
     # Not before all are dead: a log on a disk that hangs would hold up the killing.
     if (( ! busy )) && [[ -n $report ]]; then say "deadline $deadline:$report; none lives at $now"; report=; fi
 }
 
-answer() { printf '%s %s %s\n' "$1" "$2" "${deadline:-none}" >&4; }
+answer() { printf '%s %s %s\n' "$1" "$2" "${deadline:-none}${3:+ $3}" >&4; }
 
 rearm() { asked=0 busy=0 searched=0; }
 
@@ -194,9 +263,10 @@ obey() {
             hold
             if [[ $3 != "$deadline" ]]; then deadline=$3; rearm; fi
             margin=$4
-            answer ok "$n"
+            set_device "${@:5}"
+            answer ok "$n" "${5:+$watchdog}"
             note_postmaster ;;
-        disarm) deadline= held= postmaster= prey=(); exec 5<&-; rearm; answer ok "$n" ;;
+        disarm) deadline= held= postmaster= prey=(); exec 5<&-; close_device; rearm; answer ok "$n" ;;
         ping) answer ok "$n" ;;
         quit) answer ok "$n"; leave ;;
         *) answer no "$n" ;;
@@ -204,6 +274,7 @@ obey() {
 }
 
 leave() {
+    close_device
     say "leaving"
     if [[ $dir/commands -ef /proc/$$/fd/3 ]]; then rm -f "$dir/commands" "$dir/answers" "$dir/pid"; fi
     exit 0

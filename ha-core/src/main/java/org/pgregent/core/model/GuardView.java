@@ -10,13 +10,22 @@ import java.util.Optional;
  *
  * @param alive it answers
  * @param deadlineNanos the last deadline (D) it has acknowledged, on this node's monotonic clock; empty when disarmed
+ * @param watchdogFailed the hardware watchdog is required and cannot be used
  */
-public record GuardView(boolean alive, Optional<Long> deadlineNanos) {
+public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean watchdogFailed) {
 
     public static final GuardView ABSENT = new GuardView(false, Optional.empty());
 
     public GuardView {
         requireNonNull(deadlineNanos, "deadlineNanos");
+    }
+
+    public GuardView(boolean alive, Optional<Long> deadlineNanos) {
+        this(alive, deadlineNanos, false);
+    }
+
+    public boolean allowsLeading() {
+        return alive && !watchdogFailed;
     }
 
     public boolean isArmed() {

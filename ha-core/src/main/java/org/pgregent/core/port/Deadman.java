@@ -5,7 +5,8 @@ import org.pgregent.core.model.GuardView;
 
 /**
  * The agent's end of the guard: a small process that kills every PostgreSQL of this data folder at its deadline less the
- * margin, even when the agent is dead, frozen or out of memory. Called from the agent's thread only.
+ * margin, even when the agent is dead, frozen or out of memory. While it is armed it also holds the hardware watchdog, if
+ * there is one. Called from the agent's thread only.
  */
 public interface Deadman {
 

@@ -20,7 +20,7 @@ public record Candidate(
     public static Candidate of(NodeView node) {
         return new Candidate(
                 true,
-                node.guard().alive(),
+                node.guard().allowsLeading(),
                 node.tags(),
                 node.postgres().wal().timeline(),
                 node.postgres().wal().position());

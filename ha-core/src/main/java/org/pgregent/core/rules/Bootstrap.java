@@ -129,7 +129,9 @@ final class Bootstrap {
         if (claimIsMine(s)) {
             return s.start(new Action.InitDb(), "trying to bootstrap a new cluster");
         }
-        return s.anotherLeads() ? cloneFromSomebody(s) : makeTheCluster(s);
+        return s.anotherLeads()
+                ? cloneFromSomebody(s)
+                : RequiredWatchdog.noNewCluster(s).or(() -> makeTheCluster(s));
     }
 
     private static Optional<Decision> makeTheCluster(Situation s) {
@@ -258,7 +260,7 @@ final class Bootstrap {
                 && recorded
                 && s.nobodyLeads()
                 && s.leaseHasTime()
-                && s.node().guard().alive()) {
+                && s.node().guard().allowsLeading()) {
             return s.then(new Action.AcquireLeadership(), "initialized a new cluster: taking the lead");
         }
         return Optional.empty();

@@ -87,6 +87,9 @@ final class Election {
         if (!s.leaseHasTime()) {
             return s.waitBecause("not racing for leadership without a lease", Duration.ofMillis(200));
         }
+        if (s.node().guard().watchdogFailed()) {
+            return s.waitBecause("not racing for leadership: " + RequiredWatchdog.UNUSABLE, SOON);
+        }
         if (!s.node().guard().alive()) {
             return s.memory()
                             .fencing()

@@ -166,7 +166,7 @@ final class Fencing {
      * If a fast stop failed, an immediate one follows: what held up the first one, such as archive_command, would hold up the
      * second.
      */
-    private static Action.StopPostgres stopHarderAfterFailure(Situation s) {
+    static Action.StopPostgres stopHarderAfterFailure(Situation s) {
         return new Action.StopPostgres(s.memory().failure(TaskKind.STOP).isPresent());
     }
 
@@ -205,6 +205,9 @@ final class Fencing {
 
     static Optional<Decision> guardLost(Situation s) {
         boolean leads = s.iLead() || s.iLedBeforeTheOutage();
+        if (leads && s.node().guard().watchdogFailed()) {
+            return RequiredWatchdog.giveUpTheLead(s);
+        }
         if (s.node().guard().alive() || !leads) {
             return Optional.empty();
         }

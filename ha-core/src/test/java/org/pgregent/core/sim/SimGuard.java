@@ -18,6 +18,8 @@ final class SimGuard {
 
     boolean believed;
     boolean diesWithTheAgent;
+    final SimWatchdog watchdog;
+
     private boolean alive;
     private Optional<Long> deadline = Optional.empty();
     private long marginNanos;
@@ -26,6 +28,7 @@ final class SimGuard {
 
     SimGuard(SimNode node) {
         this.node = node;
+        this.watchdog = new SimWatchdog(node);
         this.cluster = node.cluster();
         this.scheduler = cluster.scheduler();
     }
@@ -75,6 +78,7 @@ final class SimGuard {
         deadline = Optional.of(deadlineNanos);
         marginNanos = margin.toNanos();
         long now = ++epoch;
+        watchdog.resetAt(node.clock().trueTime(deadlineNanos) - marginNanos / 4);
         long atQuit = node.clock().trueTime(deadlineNanos) - (waitsForTheDeadline ? 0 : marginNanos);
         scheduler.at(atQuit + chance(20), () -> unlessNewer(now, this::ask));
         scheduler.at(atQuit + marginNanos / 2, () -> unlessNewer(now, this::insist));
@@ -86,6 +90,7 @@ final class SimGuard {
             return false;
         }
         deadline = Optional.empty();
+        watchdog.stop();
         epoch++;
         return true;
     }

@@ -125,7 +125,6 @@ class ConfigCommandsTest {
         assertThat(said().lines())
                 .containsExactlyInAnyOrder(
                         "scop is not a known key and is ignored: did you mean scope? (hint)",
-                        "not yet used, for it comes with a later version: watchdog.device (hint)",
                         "PATRONI_SKOPE is no variable of the configuration; it is ignored: did you mean PATRONI_SCOPE? (hint)");
     }
 

@@ -116,6 +116,7 @@ class SchemaTruthTest {
         return List.of(
                 read.postgresql(),
                 read.proxyUrl(),
+                read.watchdog(),
                 new LauncherConfig(
                         read.scope(),
                         read.namespace(),

@@ -38,6 +38,7 @@ class EmbeddingIT {
     private static final String CONFIGURATION = """
             scope: embedded
             name: n1
+            watchdog: {mode: off}
             restapi: {listen: '127.0.0.1:%1$d'}
             zookeeper:
               embedded: {id: 1, data_dir: '%6$s/quorum', servers: {1: '127.0.0.1:%3$d:%4$d:%5$d'}}

@@ -139,19 +139,21 @@ final class GlobalKeys {
                 text("watchdog.mode", "off, automatic or required: the hardware watchdog behind the guard")
                         .or("automatic")
                         .oneOf("off", "disable", "disabled", "false", "auto", "automatic", "require", "required")
-                        .refused(
-                                "the hardware watchdog comes with a later version, and no node may lead without it then:"
-                                        + " write automatic",
-                                "require",
-                                "required"),
-                text("watchdog.device", "the device").or("/dev/watchdog").later(),
-                whole("watchdog.safety_margin", -1, 3600, "seconds between the watchdog and the end of the lease")
+                        .reloads(),
+                text("watchdog.device", "the device; the agent's user must be allowed to write to it")
+                        .or("/dev/watchdog")
+                        .reloads(),
+                whole(
+                                "watchdog.safety_margin",
+                                -1,
+                                3600,
+                                "the device's timeout is at most ttl less these seconds; -1: half of ttl")
                         .or(5)
-                        .later(),
-                text("watchdog.driver", "default or testing")
+                        .reloads(),
+                text("watchdog.driver", "default, or testing if the device is a named pipe")
                         .or("default")
                         .oneOf("default", "testing")
-                        .later());
+                        .reloads());
     }
 
     private static List<Draft> tags() {

@@ -62,6 +62,7 @@ public final class HostCheck {
         check.programs();
         check.logDir();
         check.store();
+        WatchdogSection.onThisHost(document).ifPresent(check.problems::add);
         return List.copyOf(check.problems);
     }
 

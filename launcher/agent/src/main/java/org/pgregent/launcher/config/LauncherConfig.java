@@ -8,17 +8,16 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Tags;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.config.PgConfig;
 
 /**
@@ -131,17 +130,8 @@ public record LauncherConfig(
         return document.at(List.of("postgresql", key)).map(String::valueOf).map(Path::of);
     }
 
-    /** If a watchdog is configured, a line for the log that says that the guard is used instead. */
-    public Optional<String> insteadOfWatchdog() {
-        String mode = document.at(List.of("watchdog", "mode"))
-                .map(String::valueOf)
-                .orElse(Schema.local().key("watchdog.mode").fallback())
-                .toLowerCase(Locale.ROOT);
-        boolean off = mode.startsWith("disable") || Conversions.bool(mode).equals(Optional.of(false));
-        return off || !document.values().containsKey("watchdog")
-                ? Optional.empty()
-                : Optional.of("watchdog.mode is " + mode + ", but no hardware watchdog is used: a process beside this"
-                        + " agent, the guard, stops PostgreSQL before the lease ends");
+    public WatchdogConfig watchdog() {
+        return WatchdogSection.read(document);
     }
 
     /** Hints: nothing is wrong, but a person should know. */

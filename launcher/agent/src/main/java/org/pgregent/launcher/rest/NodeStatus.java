@@ -90,7 +90,8 @@ public record NodeStatus(
                 cluster.optime().orElse(Lsn.ZERO),
                 pass.map(p -> p.settings().maximumLagOnFailover()).orElse(1_048_576L),
                 isAlive(pass, postgres, nowNanos, startedNanos, ttl),
-                pass.map(p -> !p.node().guard().alive()
+                pass.map(p -> p.node().guard().watchdogFailed()
+                                || !p.node().guard().alive()
                                         && p.decision()
                                                 .memory()
                                                 .fencing()

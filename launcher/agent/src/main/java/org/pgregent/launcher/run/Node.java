@@ -74,7 +74,6 @@ public final class Node implements Work {
         hints.forEach(LOG::warn);
         StateFolder.severed(config.own().stateDir(), config.postgres().folders().dataDir())
                 .ifPresent(LOG::warn);
-        config.insteadOfWatchdog().ifPresent(LOG::info);
         config.alsoStartedByDebian().ifPresent(LOG::warn);
         try (NodeLock lock = NodeLock.take(config.own().stateDir())) {
             LOG.debug("holding {}", lock);
@@ -181,6 +180,7 @@ public final class Node implements Work {
     private synchronized void reconfigure(LauncherConfig next) {
         changed = Optional.of(next);
         around.accept(next);
+        injector.getInstance(GuardProcess.class).use(next.watchdog());
         boolean reached = Optional.ofNullable(rest.get())
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);

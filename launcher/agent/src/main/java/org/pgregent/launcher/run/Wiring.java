@@ -102,7 +102,9 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     GuardProcess guard() {
-        return new GuardProcess(config.postgres());
+        GuardProcess guard = new GuardProcess(config.postgres());
+        guard.use(config.watchdog());
+        return guard;
     }
 
     @Provides
@@ -166,7 +168,7 @@ final class Wiring extends AbstractModule {
             LocalNode local,
             Dcs dcs,
             Postgres postgres,
-            Deadman deadman,
+            GuardProcess deadman,
             Peers peers,
             Clock clock,
             Tasks tasks,
@@ -187,6 +189,8 @@ final class Wiring extends AbstractModule {
                         server.scripts(),
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
+        agent.statusBoard()
+                .onPass(pass -> deadman.onPass(pass.settings(), pass.node().mayBeWritable()));
         agent.statusBoard().onPass(cached::keep);
         agent.statusBoard().onPass(own::keep);
         agent.statusBoard().onPass(new ClusterConfigHints()::onPass);

@@ -120,9 +120,9 @@ class ConfigDiffTest {
 
     @Test
     void anUnusedKeyNeedsNoRestartAndHasNoEffect() {
-        ConfigDiff diff = diff(Map.of("thread_pool_size", 9, "watchdog", Map.of("device", "/dev/x")));
+        ConfigDiff diff = diff(Map.of("thread_pool_size", 9));
 
-        assertThat(diff.idle()).containsExactlyInAnyOrder("thread_pool_size", "watchdog.device");
+        assertThat(diff.idle()).containsExactly("thread_pool_size");
         assertThat(diff.restart()).isEmpty();
         assertThat(diff.now()).isEmpty();
         assertThat(diff.isEmpty()).isFalse();

@@ -19,6 +19,7 @@ import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
+import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.HostPort;
 
@@ -244,17 +245,19 @@ class LauncherConfigTest {
     }
 
     @Test
-    void aWatchdogSectionGetsAHintAboutTheGuard() throws ConfigException, IOException {
-        for (String section : List.of("{device: /dev/else}", "{mode: automatic}", "{mode: auto}")) {
-            assertThat(read(LEAST + "watchdog: " + section + "\n", Map.of()).insteadOfWatchdog())
-                    .as(section)
-                    .hasValueSatisfying(line -> assertThat(line).contains("no hardware watchdog", "the guard"));
-        }
-        for (String rest :
-                List.of("", "watchdog: {mode: off}\n", "watchdog: {mode: false}\n", "watchdog: {mode: disabled}\n")) {
-            assertThat(read(LEAST + rest, Map.of()).insteadOfWatchdog())
-                    .as(rest)
-                    .isEmpty();
+    void readsTheWatchdogSection() throws ConfigException, IOException {
+        assertThat(read(LEAST, Map.of()).watchdog())
+                .isEqualTo(new WatchdogConfig(WatchdogConfig.Mode.AUTOMATIC, Path.of("/dev/watchdog"), 5, false));
+        String all = "watchdog: {mode: require, device: /dev/else, safety_margin: -1, driver: testing}\n";
+        LauncherConfig required = read(LEAST + all, Map.of());
+        assertThat(required.watchdog())
+                .isEqualTo(new WatchdogConfig(WatchdogConfig.Mode.REQUIRED, Path.of("/dev/else"), -1, true));
+        assertThat(WatchdogSection.onThisHost(required.document()).orElseThrow().line())
+                .startsWith("watchdog.device /dev/else does not exist: ");
+        for (String off : List.of("off", "'off'", "false", "disabled")) {
+            WatchdogConfig watchdog =
+                    read(LEAST + "watchdog: {mode: " + off + "}\n", Map.of()).watchdog();
+            assertThat(watchdog.mode()).as(off).isEqualTo(WatchdogConfig.Mode.OFF);
         }
     }
 

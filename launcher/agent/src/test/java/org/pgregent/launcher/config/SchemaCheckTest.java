@@ -121,25 +121,17 @@ class SchemaCheckTest {
 
     @Test
     void whatComesLaterIsListedInOneLine() {
-        assertThat(lines(
-                        HINT,
-                        Map.of(
-                                "bootstrap", Map.of("dcs", Map.of("failsafe_mode", true)),
-                                "watchdog", Map.of("mode", "automatic", "device", "/dev/else"))))
+        assertThat(lines(HINT, Map.of("bootstrap", Map.of("dcs", Map.of("failsafe_mode", true)))))
                 .singleElement()
                 .asString()
                 .startsWith("not yet used, for it comes with a later version: ")
-                .contains("bootstrap.dcs.failsafe_mode", "watchdog.device");
+                .contains("bootstrap.dcs.failsafe_mode");
     }
 
     @Test
     void whatWouldBeDangerousToIgnoreIsRefused() {
-        assertThat(lines(
-                        ERROR,
-                        Map.of(
-                                "watchdog", Map.of("mode", "required"),
-                                "citus", Map.of("group", 0, "database", "c"))))
-                .hasSize(3)
+        assertThat(lines(ERROR, Map.of("citus", Map.of("group", 0, "database", "c"))))
+                .hasSize(2)
                 .allSatisfy(line -> assertThat(line).contains(" is not possible yet: "));
     }
 

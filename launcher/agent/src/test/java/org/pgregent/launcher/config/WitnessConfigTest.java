@@ -48,13 +48,10 @@ class WitnessConfigTest {
         Map<String, Object> document = witness();
         assertThat(parse(document).hints()).isEmpty();
         document.put("skope", "x");
-        document.put("watchdog", Map.of("device", "/dev/else"));
         document.put("log", Map.of("level", "DEBUG"));
         WitnessConfig config = parse(document);
         assertThat(config.hints())
-                .containsExactlyInAnyOrder(
-                        "skope is not a known key and is ignored: did you mean scope?",
-                        "not yet used, for it comes with a later version: watchdog.device");
+                .containsExactlyInAnyOrder("skope is not a known key and is ignored: did you mean scope?");
         assertThat(config.log().level()).isEqualTo("DEBUG");
     }
 

@@ -50,6 +50,8 @@ final class LocalConfig {
                         node.stateDir().toString(),
                         "minimum_ttl",
                         shape.timers().minimumTtl()));
+        // The demo and the tests kill guards, which must not reset this machine.
+        config.put("watchdog", Map.of("mode", "off"));
         config.put("bootstrap", bootstrap(shape));
         config.put("postgresql", postgresql(node, shape));
         return config;

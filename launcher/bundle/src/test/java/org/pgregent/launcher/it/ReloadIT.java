@@ -37,7 +37,7 @@ class ReloadIT {
                 postgresql.put("bin_name", Map.of("postgres", "postgres"));
                 config.put("tags", Map.of("rack", "r7"));
                 config.put("log", Map.of("level", "DEBUG"));
-                config.put("watchdog", Map.of("device", "/dev/x"));
+                config.put("thread_pool_size", 9);
                 return config;
             });
             harness.cluster().signalAgent(node, "HUP");
@@ -53,7 +53,7 @@ class ReloadIT {
                     .contains("local all all scram-sha-256"));
             harness.await("what waits for a restart is named, which comes last", () -> harness.logOf(node)
                     .contains("in force only after a restart of this agent: postgresql.bin_name.postgres"));
-            harness.awaitInLog(node, "without effect in this version: watchdog.device");
+            harness.awaitInLog(node, "without effect in this version: thread_pool_size");
             harness.await("a line that only the new level lets through", () -> harness.logOf(node)
                     .contains("DEBUG: "));
 

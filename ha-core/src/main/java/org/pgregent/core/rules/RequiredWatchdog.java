@@ -1,0 +1,39 @@
+package org.pgregent.core.rules;
+
+import java.util.Optional;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.TaskKind;
+
+/** With {@code watchdog.mode: required}, a node whose hardware watchdog cannot be used does not lead. The sentences are Patroni's. */
+final class RequiredWatchdog {
+
+    static final String UNUSABLE = "Watchdog device is not usable";
+
+    private RequiredWatchdog() {}
+
+    static Optional<Decision> noNewCluster(Situation s) {
+        return s.node().guard().watchdogFailed() && s.cluster().systemId().isEmpty()
+                ? s.waitBecause("waiting for leader to bootstrap: " + UNUSABLE)
+                : Optional.empty();
+    }
+
+    static Optional<Decision> giveUpTheLead(Situation s) {
+        if (s.node().isRunning(TaskKind.STOP)) {
+            return Optional.empty();
+        }
+        if (s.node().mayBeWritable()) {
+            // The lease and the guard still hold, and a fast stop sends all WAL to the standbys.
+            return s.start(
+                    Fencing.stopHarderAfterFailure(s),
+                    "Demoting self because watchdog could not be activated" + s.lastFailure(TaskKind.STOP));
+        }
+        return s.iLead()
+                ? s.then(
+                        new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                        "Not promoting self because watchdog could not be activated",
+                        s.lettingOthersRace())
+                : Optional.empty();
+    }
+}

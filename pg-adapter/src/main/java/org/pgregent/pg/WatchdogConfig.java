@@ -1,0 +1,70 @@
+package org.pgregent.pg;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import org.pgregent.core.model.Settings;
+
+/**
+ * The section {@code watchdog} of a node's file.
+ *
+ * @param safetyMargin seconds by which the device's timeout is shorter than ttl; -1 for half of ttl
+ * @param testing the device is a named pipe, and the timeout is written into it as text
+ */
+public record WatchdogConfig(Mode mode, Path device, long safetyMargin, boolean testing) {
+
+    static final WatchdogConfig OFF = new WatchdogConfig(Mode.OFF, Path.of("/dev/watchdog"), 5, false);
+
+    public enum Mode {
+        OFF,
+        AUTOMATIC,
+        REQUIRED
+    }
+
+    long timeoutSeconds(Duration ttl) {
+        return safetyMargin == -1 ? ttl.toSeconds() / 2 : ttl.toSeconds() - safetyMargin;
+    }
+
+    /** Why the timeout does not fit the cluster's timers. The sentence begins as Patroni's does. */
+    public Optional<String> timingProblem(Settings settings) {
+        long loopWait = settings.loopWait().toSeconds();
+        return timeoutSeconds(settings.ttl()) >= loopWait
+                ? Optional.empty()
+                : Optional.of("Watchdog not supported because leader TTL %d is less than 2x loop_wait %d"
+                                .formatted(settings.ttl().toSeconds(), loopWait)
+                        + ": raise ttl, or lower loop_wait or watchdog.safety_margin");
+    }
+
+    /** Why this user cannot use the device. It is not opened, because that would start its timer. */
+    public Optional<String> deviceProblem() {
+        if (!Files.exists(device)) {
+            return problem("does not exist: load its driver, such as with modprobe softdog");
+        }
+        if (Files.isRegularFile(device) || Files.isDirectory(device)) {
+            return problem("is no device: name one, such as /dev/watchdog");
+        }
+        if (!Files.isWritable(device)) {
+            return problem("is not writable: make the agent's user its owner");
+        }
+        return !testing && cannotBeStopped()
+                ? problem(
+                        "cannot be stopped, so each demotion would reset the machine: load its driver with nowayout=0")
+                : Optional.empty();
+    }
+
+    Optional<String> problem(String what) {
+        return Optional.of("watchdog.device " + device + " " + what);
+    }
+
+    private boolean cannotBeStopped() {
+        try {
+            String name = String.valueOf(device.toRealPath().getFileName());
+            Path flag = Path.of("/sys/class/watchdog", name.equals("watchdog") ? "watchdog0" : name, "nowayout");
+            return Files.readString(flag).strip().equals("1");
+        } catch (IOException notEveryKernelTells) {
+            return false;
+        }
+    }
+}
