@@ -56,6 +56,10 @@ public final class ClientConfig {
                 : changed;
     }
 
+    Document document() {
+        return document;
+    }
+
     public Optional<String> scope() {
         return text("scope");
     }

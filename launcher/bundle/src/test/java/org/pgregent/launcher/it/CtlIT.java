@@ -4,7 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.launcher.it.CtlProgram.run;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -14,8 +17,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.it.CtlProgram.Ran;
+import org.pgregent.launcher.rest.RestJson;
 
 /** Runs {@code regentctl} as its own process on a cluster, with an agent's configuration and with the address of a member. */
 @Tag("long")
@@ -43,6 +48,19 @@ class CtlIT {
 
     private static Ran byMember(String input, String... words) throws IOException, InterruptedException {
         return run(List.of("--api-url", harness.nodes().get(1).url("")), input, words);
+    }
+
+    @Test
+    @Order(0)
+    void checkReadsTheFileAndTheStore(@TempDir Path folder) throws Exception {
+        assertThat(byStore("", "check")).isEqualTo(new Ran(0, "this cluster can move\n", ""));
+        Map<String, Object> file =
+                harness.cluster().configuration(harness.nodes().get(0));
+        file.put("citus", Map.of("group", 0));
+        Path citus = Files.writeString(folder.resolve("citus.yml"), RestJson.write(file));
+        Ran refused = run(List.of("-c", citus.toString()), "", "check");
+        assertThat(refused.exit()).isEqualTo(1);
+        assertThat(refused.stdout()).startsWith("this cluster cannot move yet:\n  citus.group ");
     }
 
     @Test

@@ -47,6 +47,10 @@ abstract class CtlCommand implements Callable<Integer> {
         return ctl.environment();
     }
 
+    boolean bypassesTheStore() {
+        return ctl.bypassesTheStore();
+    }
+
     Links links() throws CtlException {
         return ctl.links();
     }

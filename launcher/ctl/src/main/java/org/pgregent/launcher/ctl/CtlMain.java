@@ -70,6 +70,7 @@ public final class CtlMain {
             "remove",
             "demote-cluster",
             "promote-cluster",
+            "check",
             "completion");
 
     private static final String USUAL_FILE = ".config/patroni/patronictl.yaml";
@@ -188,6 +189,7 @@ public final class CtlMain {
             case "remove" -> new RemoveCommand();
             case "demote-cluster" -> new DemoteClusterCommand();
             case "promote-cluster" -> new PromoteClusterCommand();
+            case "check" -> new CheckCommand();
             case "completion" -> new CompletionCommand();
             default -> throw new IllegalArgumentException(name);
         };
@@ -211,6 +213,11 @@ public final class CtlMain {
 
     Map<String, String> environment() {
         return environment;
+    }
+
+    /** Whether an option replaces the store of the configuration. */
+    boolean bypassesTheStore() {
+        return storeUrl.isPresent() || apiUrl.isPresent();
     }
 
     Links links() throws CtlException {

@@ -22,6 +22,8 @@ import org.pgregent.launcher.rest.ClusterJson;
 /** The cluster as the store has it. */
 final class StoreCluster implements Cluster {
 
+    static final String OR_A_MEMBER = "; with --api-url of any member the store is not needed";
+
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     /** Below the cluster's path; nothing else there begins with a number. */
@@ -73,8 +75,7 @@ final class StoreCluster implements Cluster {
     }
 
     private static CtlException trouble(String what, DcsException e) {
-        return new CtlException("the store could not be " + what + ": " + e.getMessage()
-                + "; with --api-url of any member the store is not needed");
+        return new CtlException("the store could not be " + what + ": " + e.getMessage() + OR_A_MEMBER);
     }
 
     @Override

@@ -28,7 +28,7 @@ class CtlReferenceTest {
 
             `bin/regentctl` (or `java -jar pgregent.jar ctl`) looks at clusters and tells their agents what to do. It is made to take
             the place of `patronictl`: commands, options, tables, questions, messages and exit codes are the same, and it speaks to
-            Patroni's agents as well as to ours. `explain` and `watch` are its own.
+            Patroni's agents as well as to ours. `explain`, `watch` and `check` are its own.
 
             ## Which cluster, and how it is reached
 
