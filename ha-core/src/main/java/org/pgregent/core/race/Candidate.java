@@ -22,7 +22,7 @@ public record Candidate(
     public static Candidate of(NodeView node) {
         return new Candidate(
                 node.name(), true,
-                node.guard().alive(), node.postgres().sync().freshCopy(),
+                node.guard().allowsLeading(), node.postgres().sync().freshCopy(),
                 node.tags(),
                 node.postgres().wal().timeline(),
                 node.postgres().wal().position());
