@@ -158,6 +158,8 @@ ask_to_quit() {
         [[ -n ${prey[${parent[$pid]:-0}]} ]] || { slay QUIT "$pid" && report+=" quit:$pid"; }
     done
     asked=1
+    # The agent has stopped PostgreSQL itself, and may only be waiting for the store. Otherwise it has to disarm, or the machine is reset.
+    (( busy )) || close_device
 }
 
 kill_all() {
@@ -215,8 +217,8 @@ set_device() {
     feed
 }
 
-# Writes keepalives for as long as the reset that follows the last one comes by D - G/4. That is after the kill at D - G/2, so a
-# machine is reset only if the guard could not end PostgreSQL. May shorten wait, to be there for the last one.
+# Writes keepalives for as long as the reset that follows the last one comes by D - G/4. That is after the kill at D - G/2, so
+# an agent that lives has time to stop PostgreSQL and disarm. May shorten wait, to be there for the last one.
 feed() {
     [[ -n $device ]] || return
     now
@@ -240,12 +242,10 @@ act() {
     now
     if (( now < deadline - margin / 2 )); then
         if (( busy )); then scan; fi
-        (( busy )) || close_device
         wait=20
         return
     fi
     if (( busy || now - searched >= 500 )) || peek; then kill_all; fi
-    (( busy )) || close_device
     wait=$(( busy ? 20 : 50 ))
     # Not before all are dead: a log on a disk that hangs would hold up the killing.
     if (( ! busy )) && [[ -n $report ]]; then say "deadline $deadline:$report; none lives at $now"; report=; fi

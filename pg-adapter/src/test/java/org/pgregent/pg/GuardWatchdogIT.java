@@ -136,7 +136,14 @@ class GuardWatchdogIT {
     }
 
     @Test
-    void theGuardStopsTheDeviceOnlyAfterPostgresHasEnded() throws Exception {
+    void theGuardStopsTheDeviceIfTheAgentHasStoppedPostgres() throws Exception {
+        arm();
+        arm(1, 1);
+        await("the device is stopped", () -> device.written().endsWith("V"));
+    }
+
+    @Test
+    void theDeviceGoesOnIfTheGuardHadToEndPostgres() throws Exception {
         Path program = Files.createSymbolicLink(folder.resolve("postgres"), Path.of("/bin/sleep"));
         Process server = new ProcessBuilder("bash", "-c", "trap '' QUIT; exec \"$0\" 600", program.toString())
                 .directory(Files.createDirectories(config.dataDir()).toFile())
@@ -147,8 +154,7 @@ class GuardWatchdogIT {
                     () -> ProcFs.stat(server.pid()).orElseThrow().name().equals("postgres"));
             arm();
             arm(1, 1);
-            await("the device is stopped", () -> device.written().endsWith("V"));
-            assertThat(ProcFs.stat(server.pid()).filter(ProcFs.Stat::isAlive)).isEmpty();
+            await("it is killed", () -> !server.isAlive()); assertThat(guard.ensure(LONG)).isTrue(); assertThat(device.written()).doesNotContain("V");
         } finally {
             server.destroyForcibly();
         }

@@ -40,7 +40,7 @@ boolean showsWritten;
     /** Until then this standby writes the WAL that it gets, and flushes little of it. */
     long slowUntil;
 
-    private long replaysUntil;
+    long replaysUntil;
 
     PgSync(SimNode node) {
         this.node = node;
@@ -119,6 +119,11 @@ boolean showsWritten;
     /** After a start, a standby tells less WAL than it has until it has replayed all. */
     boolean isReplaying() {
         return replaysUntil > now() && node.cluster().promise().isActive() && node.postgres().isReplica();
+    }
+
+    Lsn toldPosition() {
+        Branch.Point end = node.postgres().wal;
+        return new Lsn(isReplaying() ? end.branch().start() + 1 : end.lsn());
     }
 
     void connects(String standby) {

@@ -52,7 +52,7 @@ final class PgViews {
     }
 
     private static Wal wal(PgServer pg) {
-        Lsn lsn = new Lsn(pg.wal.lsn());
+        Lsn lsn = pg.sync.toldPosition();
         Timeline timeline = new Timeline(pg.wal.branch().timeline());
         if (pg.role.equals(Optional.of(Role.PRIMARY))) {
             return Wal.ofPrimary(lsn, timeline);

@@ -82,7 +82,7 @@ final class SimPeers extends SimPort implements Peers {
                 other.localName(),
                 true,
                 pg.role.equals(Optional.of(Role.PRIMARY)),
-                Optional.of(new Lsn(pg.sync.isReplaying() ? pg.wal.branch().start() + 1 : pg.wal.lsn())),
+                Optional.of(pg.sync.toldPosition()),
                 Optional.of(new Timeline(pg.wal.branch().timeline())),
                 other.tags(),
                 pg.isUnreadable(),

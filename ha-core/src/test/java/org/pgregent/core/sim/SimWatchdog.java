@@ -19,11 +19,7 @@ final class SimWatchdog {
             return;
         }
         long then = ++epoch;
-        node.cluster().scheduler().at(trueNanos, () -> {
-            boolean closedByTheGuard = node.guard().isAlive()
-                    && !node.isFrozen()
-                    && !node.postgres().isAlive();
-            if (epoch == then && !closedByTheGuard) {
+        node.cluster().scheduler().at(trueNanos, () -> { if (epoch == then) {
                 resets++;
                 node.crashMachine();
             }

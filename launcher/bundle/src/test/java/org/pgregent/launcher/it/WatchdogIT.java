@@ -67,8 +67,7 @@ class WatchdogIT {
             assertThat(b.written()).startsWith("[");
 
             harness.killAgent(second);
-            harness.await("the guard has stopped the device", () -> b.written().endsWith("V"));
-            assertThat(harness.isInRecovery(second)).as("PostgreSQL answers").isEmpty();
+            harness.await("the guard has ended PostgreSQL", () -> harness.isInRecovery(second).isEmpty()); assertThat(b.written()).as("the machine is left to be reset").doesNotEndWith("V");
         }
     }
 
