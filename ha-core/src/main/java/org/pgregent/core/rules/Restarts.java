@@ -156,7 +156,7 @@ final class Restarts {
     private static Optional<Decision> begin(Situation s, Restarting restart) {
         boolean beingPromoted =
                 s.iLead() && s.postgres().isReplica() || s.node().promotionAsked();
-        if (beingPromoted && !s.paused()) {
+        if ((beingPromoted || isNeededInTheRace(s)) && !s.paused()) {
             return Optional.empty();
         }
         return s.postgres().isPrimary()
@@ -165,6 +165,12 @@ final class Restarts {
                         "restart: writing a checkpoint before stopping",
                         s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())))
                 : stop(s, restart);
+    }
+
+    /** Example: the leader has ended, and n1 alone has its last WAL. If n1 restarted now, n2 would win without that WAL. */
+    private static boolean isNeededInTheRace(Situation s) {
+        Duration race = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
+        return s.postgres().isReplica() && s.memory().store().leaderlessSince().filter(at -> s.now().since(at).compareTo(race) < 0).isPresent();
     }
 
     private static Optional<Decision> stop(Situation s, Restarting restart) {

@@ -34,7 +34,7 @@ final class Ledger {
     private long timelineSince;
     private long timelineMaxNanos;
     private final Set<Long> timelinesBegun = new HashSet<>();
-    private long timelineRecorded;
+    private final Set<String> promotedInAWipe = new HashSet<>(); private long timelineRecorded;
     private long acknowledged;
     private int leaders;
     private long leaderKeyTaken;
@@ -65,7 +65,10 @@ final class Ledger {
         return losses.lastAcknowledged();
     }
 
-    /** From now on nothing may change in a cluster without faults. */
+    /** A person has accepted the loss of what was acknowledged so far. */
+void lossAccepted() { losses.forget(); }
+
+/** From now on nothing may change in a cluster without faults. */
     void settled() {
         settled = true;
     }
@@ -176,7 +179,7 @@ final class Ledger {
 
     /** @param next the number of the new timeline */
     void promotionAsked(SimNode node, long next) {
-        boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
+        promotedInAWipe.remove(node.name()); boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
         // An operator may have deleted the leader key since {@code pre_promote} ran.
         boolean robbed = cluster.faults().mistakes().wasRobbedLately(node);
         if (asks && !robbed && !cluster.faults().wipedLately() && allowed.getOrDefault(node.name(), -1) != leaders) {
@@ -197,7 +200,8 @@ final class Ledger {
 
     /** If two promotions take the same number, neither a standby nor pg_rewind can tell the two timelines apart. */
     void timelineBegins(SimNode node, long timeline) {
-        if (!timelinesBegun.add(timeline)) {
+        // If the store lost its data during this promotion, no other node can know the number.
+if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
             cluster.violated(
                     Invariant.TIMELINE_ONCE, node.name() + " begins timeline " + timeline + ", as another did");
         }
@@ -206,7 +210,7 @@ final class Ledger {
     /** The store has lost its history, so nodes can no longer know which timelines there were. */
     void storeWiped() {
         timelineRecorded = 0;
-        timelinesBegun.clear();
+        timelinesBegun.clear(); cluster.nodes().stream().filter(node -> node.postgres().promoting).forEach(node -> promotedInAWipe.add(node.name()));
         timelineMax = 0;
         timelineMaxNanos = 0;
         claimant = Optional.empty();

@@ -71,8 +71,9 @@ final class Liveness {
         if (cluster.promise().canElect(living) && living.stream().noneMatch(node -> node.says("cannot be honoured"))) {
             cluster.violated(Invariant.SYNC_ELECTS, "there is no primary: " + living.stream().map(node -> node.name() + ": " + node.said()).toList());
         }
-        living.stream()
-                .filter(node -> REASONS.stream().noneMatch(node::says))
+        // Voters stand back for one that lacks votes, as they would themselves.
+boolean tooFewVotes = living.stream().anyMatch(node -> node.says("Quorum requirement"));
+living.stream().filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable")))).filter(node -> REASONS.stream().noneMatch(node::says))
                 // A node without data cannot lead; it waits for a leader to copy from.
                 .filter(node -> node.postgres().folder == DataDir.PRESENT
                         || !cluster.ledger().hadLeader())

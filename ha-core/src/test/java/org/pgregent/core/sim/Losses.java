@@ -24,7 +24,9 @@ final class Losses {
         return last;
     }
 
-    void acknowledged(Point wal) {
+    void forget() { last = Optional.empty(); }
+
+void acknowledged(Point wal) {
         last = Optional.of(wal);
     }
 

@@ -82,8 +82,7 @@ final class SyncPromise {
         Key next = parse(value.get());
         boolean claim = key.filter(former -> former.leader() != next.leader()).isPresent() && next.leader().postgres().standbySignal;
         if (cluster.orders().wasForcedLately(next.leader()) && next.voters().isEmpty() && next.leader().postgres().standbySignal) {
-            promised = Optional.empty();
-        } else if (claim && next.voters().size() < key.get().voters().size()) {
+            promised = Optional.empty(); cluster.ledger().lossAccepted(); } else if (claim && next.voters().size() < key.get().voters().size()) {
             cluster.violated(Invariant.SYNC_ELECTS, "if " + next.leader().name() + " dies during its promotion, former members cannot replace it");
         }
         key = Optional.of(next);
