@@ -70,6 +70,7 @@ public final class Agent implements AutoCloseable {
     private final TaskRunner tasks;
     private final Effects effects;
     private final ClusterNote note;
+    private final FailsafeKeeper failsafe;
     private final Watch watch;
     private volatile boolean shutdownRequested;
     private volatile LocalNode local;
@@ -99,12 +100,13 @@ public final class Agent implements AutoCloseable {
         PeerKeeper peers = new PeerKeeper(ports.peers(), ports.clock(), ports.waker());
         this.memberWriter = new MemberWriter(
                 ports.dcs(), layout, ports.clock(), new MemberFields(() -> this.local.addresses(), OWN_VERSION));
+        this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
         this.orders = new OrderBoard(ports.waker());
         PostgresWork work = new PostgresWork(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
         this.note = new ClusterNote(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
-                () -> this.local, ports.postgres(), ports.deadman(), lease, tasks, peers, work, orders, note);
-        this.effects = new Effects(local, ports.dcs(), layout, ports.deadman(), lease, peers, work, orders);
+                () -> this.local, ports.postgres(), ports.deadman(), lease, tasks, peers, failsafe, work, orders, note);
+        this.effects = new Effects(local, ports.dcs(), layout, ports.deadman(), lease, peers, failsafe, work, orders);
         this.config = new DynamicConfig(
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
         this.settings = settingsOf(config, local);
@@ -120,6 +122,10 @@ public final class Agent implements AutoCloseable {
     /** Where people place what they ask of this node. */
     public OrderBoard orders() {
         return orders;
+    }
+
+    public Acceptances acceptances() {
+        return failsafe.acceptances();
     }
 
     /** Asks for a clean end: PostgreSQL is stopped, the key released, and a later pass ends the agent. */
@@ -162,7 +168,8 @@ public final class Agent implements AutoCloseable {
 
     /** One pass. What the world does wrong is in the views, not thrown. */
     public Duration step() {
-        Budget budget = Budget.of(ports.clock(), timeForThisPass());
+        Budget budget = Budget.of(
+                ports.clock(), failsafe.timeForPass(settings.retryTimeout()).orElseGet(this::timeForThisPass));
         boolean leading = memory.leader().lease().isPresent()
                 && memory.leader().lease().equals(lease.view().id());
         boolean renewed = memory.leader().letsLeaseEnd()
@@ -173,7 +180,7 @@ public final class Agent implements AutoCloseable {
         }
         ClusterView cluster = clusterReader.read(budget.next());
         readSettings(cluster);
-        NodeView node = nodeReader.read(budget.next(), effects.claim(), shutdownRequested);
+        NodeView node = nodeReader.read(failsafe.timeForPostgres(budget.next()), effects.claim(), shutdownRequested);
         lastSeenWritable = node.mayBeWritable();
         tellUsers(cluster, node);
         Now now = new Now(
@@ -186,8 +193,11 @@ public final class Agent implements AutoCloseable {
         } catch (RuntimeException e) {
             return failClosed(e);
         }
-        boolean changed =
-                board.show(new StatusBoard.Pass(cluster, node, settings, decision, now.monotonicNanos(), now.wall()));
+        StatusBoard.Pass pass =
+                new StatusBoard.Pass(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
+        failsafe.decided(pass);
+        effects.extendGuard(node.guard());
+        boolean changed = board.show(pass);
         log(decision, cluster, changed);
         memory = decision.memory();
         boolean done = effects.run(decision.action(), new Effects.Context(cluster, settings, config, budget));
@@ -196,7 +206,7 @@ public final class Agent implements AutoCloseable {
         if (effects.ending().isPresent()) {
             end();
         }
-        return done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
+        return failsafe.sleep(done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision));
     }
 
     private void tellUsers(ClusterView cluster, NodeView node) {

@@ -48,6 +48,7 @@ final class Effects {
     private final Deadman deadman;
     private final LeaseKeeper lease;
     private final PeerKeeper peers;
+    private final FailsafeKeeper failsafe;
     private final PostgresWork work;
     private final OrderBoard orders;
     private Optional<String> claim = Optional.empty();
@@ -61,6 +62,7 @@ final class Effects {
             Deadman deadman,
             LeaseKeeper lease,
             PeerKeeper peers,
+            FailsafeKeeper failsafe,
             PostgresWork work,
             OrderBoard orders) {
         this.local = local;
@@ -69,6 +71,7 @@ final class Effects {
         this.deadman = deadman;
         this.lease = lease;
         this.peers = peers;
+        this.failsafe = failsafe;
         this.work = work;
         this.orders = orders;
     }
@@ -170,6 +173,13 @@ final class Effects {
             return disarmed;
         } else if (action instanceof Action.AskPeers ask) {
             return askPeers(ask, c);
+        } else if (action instanceof Action.AskFailsafe ask) {
+            failsafe.ask(ask);
+            return true;
+        } else if (action instanceof Action.WriteFailsafe write) {
+            return writeFailsafe(write, c);
+        } else if (action instanceof Action.DeleteFailsafe delete) {
+            return deleteFailsafe(delete, c);
         } else if (action instanceof Action.CancelTask) {
             work.cancel();
             return true;
@@ -183,6 +193,10 @@ final class Effects {
             ending = Optional.of(new Ending(end.exitCode(), end.message()));
             return true;
         } else if (action instanceof Action.Task task) {
+            if (task.kind().makesWritable() && !failsafe.acceptances().mayBecomePrimary()) {
+                LOG.warn("not becoming writable: this node has accepted another primary in failsafe mode");
+                return false;
+            }
             work.start(task, c.settings(), this::acknowledged);
             if (task instanceof Action.Reinitialize copy) {
                 orders.answer(copy.order(), new OrderBoard.Answer(true, "reinitialize started"));
@@ -240,7 +254,17 @@ final class Effects {
 
     /** Tells the guard the deadline of the lease as last renewed. True once it has acknowledged. */
     boolean armGuard() {
-        WriteRight right = lease.view().writeRight();
+        return armGuard(lease.view().writeRight().or(failsafe.right()));
+    }
+
+    /** Tells the guard the deadline of the last failsafe round, if that is later than the one it has. */
+    void extendGuard(GuardView seen) {
+        if (seen.alive() && seen.endsBefore(failsafe.right())) {
+            armGuard(failsafe.right());
+        }
+    }
+
+    private boolean armGuard(WriteRight right) {
         if (!right.exists()) {
             return false;
         }
@@ -330,6 +354,28 @@ final class Effects {
                                 Expect.at(new Version(seenVersion)),
                                 Optional.empty(),
                                 c.budget().next()));
+    }
+
+    private boolean writeFailsafe(Action.WriteFailsafe write, Context c) throws DcsException {
+        byte[] map = layout.renderFailsafe(write.map());
+        Expect seen = atOrAbsent(write.seenVersion());
+        return mayStillWriteForTheLeader()
+                && written(
+                        "failsafe",
+                        dcs.put(
+                                layout.failsafe(),
+                                map,
+                                seen,
+                                Optional.empty(),
+                                c.budget().next()));
+    }
+
+    private boolean deleteFailsafe(Action.DeleteFailsafe delete, Context c) throws DcsException {
+        Expect seen = Expect.at(new Version(delete.seenVersion()));
+        return mayStillWriteForTheLeader()
+                && written(
+                        "failsafe",
+                        dcs.delete(layout.failsafe(), seen, c.budget().next()));
     }
 
     private boolean deleteLeader(Context c) throws DcsException {

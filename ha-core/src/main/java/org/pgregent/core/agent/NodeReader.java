@@ -17,6 +17,7 @@ final class NodeReader {
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
     private final PeerKeeper peers;
+    private final FailsafeKeeper failsafe;
     private final PostgresWork work;
     private final OrderBoard orders;
     private final ClusterNote note;
@@ -28,6 +29,7 @@ final class NodeReader {
             LeaseKeeper lease,
             TaskRunner tasks,
             PeerKeeper peers,
+            FailsafeKeeper failsafe,
             PostgresWork work,
             OrderBoard orders,
             ClusterNote note) {
@@ -37,6 +39,7 @@ final class NodeReader {
         this.lease = lease;
         this.tasks = tasks;
         this.peers = peers;
+        this.failsafe = failsafe;
         this.work = work;
         this.orders = orders;
         this.note = note;
@@ -60,7 +63,8 @@ final class NodeReader {
                 claim,
                 shutdownRequested,
                 orders.view(),
-                note.read());
+                note.read(),
+                failsafe.view(peers.view()));
     }
 
     private NodeView.Bootstrap bootstrap(LocalNode now) {

@@ -3,6 +3,7 @@ package org.pgregent.core.agent;
 import java.util.function.LongSupplier;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Scripts;
@@ -20,6 +21,7 @@ public record Ports(
         Postgres postgres,
         Deadman deadman,
         Peers peers,
+        Failsafe failsafe,
         Clock clock,
         Tasks tasks,
         Scripts scripts,

@@ -9,8 +9,10 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.WriteRight;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,7 +28,18 @@ public final class StatusBoard {
      * @param atNanos when it was decided, on the monotonic clock
      */
     public record Pass(
-            ClusterView cluster, NodeView node, Settings settings, Decision decision, long atNanos, Instant wall) {}
+            ClusterView cluster, NodeView node, Settings settings, Decision decision, long atNanos, Instant wall) {
+
+        /** Until when this primary may write without the store. */
+        public WriteRight failsafeRight() {
+            return decision.memory().fencing().failsafe().right();
+        }
+
+        /** Whether the failsafe key keeps this member from leading. */
+        public boolean failsafeBars(NodeName name) {
+            return decision.memory().fencing().failsafe().bars(name, cluster, settings);
+        }
+    }
 
     /** A decision whose sentence differs from the one before. */
     public record Change(Instant wall, String action, String because, String rule) {}

@@ -12,6 +12,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -79,7 +80,7 @@ public final class ClusterLayout {
 
     /** The keys whose change wakes the agents. Not members and status, which change all the time. */
     public Set<String> wakingKeys() {
-        return Set.of(leader(), initialize(), config(), failover());
+        return Set.of(leader(), initialize(), config(), failover(), failsafe());
     }
 
     /** @param readNanos when the read was about to be sent, on this node's monotonic clock */
@@ -99,7 +100,9 @@ public final class ClusterLayout {
                 status(snapshot),
                 snapshot.get(failover()).map(e -> new Versioned<>(parseFailover(e.text()), version(e))),
                 sync(snapshot),
-                text(snapshot, failsafe()),
+                snapshot.get(failsafe())
+                        .map(e -> new Versioned<>(
+                                FailsafeMap.of(Json.object(e.text()).orElse(Map.of())), version(e))),
                 snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))));
     }
 
@@ -210,6 +213,10 @@ public final class ClusterLayout {
         request.candidate().ifPresent(name -> fields.put("member", name));
         request.scheduledAt().ifPresent(at -> fields.put("scheduled_at", at));
         return Json.write(fields);
+    }
+
+    public byte[] renderFailsafe(FailsafeMap map) {
+        return Json.write(map.apiUrls());
     }
 
     public byte[] renderHistory(List<HistoryEntry> entries) {

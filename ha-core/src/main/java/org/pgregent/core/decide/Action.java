@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
@@ -79,6 +80,13 @@ public sealed interface Action {
 
     /** Asks the members how far they are; the answers wake the loop. */
     record AskPeers(List<NodeName> names) implements Action {}
+
+    record WriteFailsafe(FailsafeMap map, Optional<String> seenVersion) implements Action {}
+
+    record DeleteFailsafe(String seenVersion) implements Action {}
+
+    /** Begins a round of {@code POST /failsafe}; its end wakes the loop. */
+    record AskFailsafe(FailsafeMap members, java.util.Map<String, Lsn> slots, long beganNanos) implements Action {}
 
     record SyncSlots(SlotPlan plan) implements Action {}
 

@@ -9,9 +9,10 @@ import java.util.Optional;
  * @param outageStopped PostgreSQL was stopped because the store did not answer, so it may run read-only meanwhile
  * @param guardTried when the guard was last asked to start
  */
-public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Long> guardTried) {
+public record FencingMemory(
+        boolean mustStop, boolean outageStopped, Optional<Long> guardTried, FailsafeMemory failsafe) {
 
-    static final FencingMemory NONE = new FencingMemory(false, false, Optional.empty());
+    static final FencingMemory NONE = new FencingMemory(false, false, Optional.empty(), FailsafeMemory.NONE);
 
     FencingMemory updated(Situation s) {
         boolean outageOver = s.postgres().isPrimary()
@@ -19,14 +20,19 @@ public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Lo
         return new FencingMemory(
                 mustStop && s.node().mayBeWritable(),
                 outageStopped && !outageOver,
-                guardTried.filter(at -> !s.node().guard().alive()));
+                guardTried.filter(at -> !s.node().guard().alive()),
+                failsafe.updated(s));
     }
 
     public FencingMemory stopping(boolean forAnOutage) {
-        return new FencingMemory(true, forAnOutage || outageStopped, guardTried);
+        return new FencingMemory(true, forAnOutage || outageStopped, guardTried, failsafe);
     }
 
     public FencingMemory triedGuardAt(long nanos) {
-        return new FencingMemory(mustStop, outageStopped, Optional.of(nanos));
+        return new FencingMemory(mustStop, outageStopped, Optional.of(nanos), failsafe);
+    }
+
+    public FencingMemory with(FailsafeMemory next) {
+        return new FencingMemory(mustStop, outageStopped, guardTried, next);
     }
 }

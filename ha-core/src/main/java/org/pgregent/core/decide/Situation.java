@@ -44,12 +44,13 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** The leader key names this node but hangs on another lease: a former process of this agent took it. */
     public boolean myFormerSelfLeads() {
-        return namedOnAnotherLease() && !memory.leader().everLed();
+        return namedOnAnotherLease()
+                && (!memory.leader().everLed() || failsafe().leftTheKeyBehind(cluster));
     }
 
     /** The same, but this process has led itself: so another agent with the same name took the key. */
     public boolean namesakeLeads() {
-        return namedOnAnotherLease() && memory.leader().everLed();
+        return namedOnAnotherLease() && !myFormerSelfLeads();
     }
 
     private boolean namedOnAnotherLease() {
@@ -98,7 +99,12 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                     byLease.source(), node.guard().deadlineNanos().orElseThrow(), byLease.times());
         }
         WriteRight adopted = adopted();
-        return adopted.isOverAt(now.monotonicNanos()) ? byLease : byLease.or(adopted);
+        WriteRight own = byLease.or(failsafe().right());
+        return adopted.isOverAt(now.monotonicNanos()) ? own : own.or(adopted);
+    }
+
+    public FailsafeMemory failsafe() {
+        return memory.fencing().failsafe();
     }
 
     /** PostgreSQL must be on its way down. */

@@ -28,7 +28,7 @@ public record ClusterView(
         Optional<Versioned<StatusView>> status,
         Optional<Versioned<FailoverRequest>> failover,
         Optional<Versioned<SyncView>> sync,
-        Optional<Versioned<String>> failsafe,
+        Optional<Versioned<FailsafeMap>> failsafe,
         Optional<Versioned<List<HistoryEntry>>> history) {
 
     /** Nothing was ever read. */
@@ -73,6 +73,16 @@ public record ClusterView(
 
     public Optional<MemberView> member(NodeName name) {
         return members.stream().filter(m -> m.name().equals(name)).findFirst();
+    }
+
+    /** Empty if the key is missing. */
+    public FailsafeMap failsafeMap() {
+        return failsafe.map(Versioned::value).orElse(FailsafeMap.EMPTY);
+    }
+
+    /** The failsafe key names this node, or is missing or empty. */
+    public boolean failsafeAdmits(NodeName name) {
+        return failsafeMap().admits(name);
     }
 
     public Optional<MemberView> leaderMember() {

@@ -77,10 +77,6 @@ final class DynamicChecks {
                 && !mode.toString().toLowerCase(Locale.ROOT).equals("quorum")) {
             warnings.add("synchronous_mode is '" + mode + "', neither on, off nor quorum; it counts as off.");
         }
-        if (isOn(config, "failsafe_mode")) {
-            warnings.add("failsafe_mode is on, which comes with a later version; it counts as off: without the store a"
-                    + " primary steps down.");
-        }
         List<String> unsupported = unsupported(config);
         if (!unsupported.isEmpty()) {
             warnings.add(
@@ -143,17 +139,6 @@ final class DynamicChecks {
             found.add("standby_cluster");
         }
         found.addAll(PermanentSlots.of(config).unsupported());
-        return found;
-    }
-
-    /**
-     * What REST and ctl refuse to switch on: the modes above, and the watchdog, without which a primary is only stopped sooner.
-     */
-    static List<String> later(DynamicConfig config) {
-        List<String> found = new ArrayList<>(unsupported(config));
-        if (isOn(config, "failsafe_mode")) {
-            found.add("failsafe_mode");
-        }
         return found;
     }
 }

@@ -30,7 +30,8 @@ public record NodeView(
         Optional<String> claim,
         boolean shutdownRequested,
         List<NodeOrder.Placed> orders,
-        Membership membership) {
+        Membership membership,
+        FailsafeView failsafe) {
 
     /** What the section {@code bootstrap} of its configuration asks for. */
     public enum Bootstrap {
@@ -53,6 +54,38 @@ public record NodeView(
         requireNonNull(claim, "claim");
         requireNonNull(membership, "membership");
         orders = List.copyOf(orders);
+    }
+
+    /** A node that has neither sent nor accepted a request of failsafe mode. */
+    public NodeView(
+            NodeName name,
+            Tags tags,
+            Bootstrap bootstrap,
+            PostgresView postgres,
+            LeaseView lease,
+            GuardView guard,
+            Optional<TaskView> task,
+            PeerAnswers peers,
+            boolean promotionAsked,
+            Optional<String> claim,
+            boolean shutdownRequested,
+            List<NodeOrder.Placed> orders,
+            Membership membership) {
+        this(
+                name,
+                tags,
+                bootstrap,
+                postgres,
+                lease,
+                guard,
+                task,
+                peers,
+                promotionAsked,
+                claim,
+                shutdownRequested,
+                orders,
+                membership,
+                FailsafeView.NONE);
     }
 
     public Optional<TaskView> runningTask() {

@@ -29,6 +29,7 @@ public record Settings(
         Duration primaryStartTimeout,
         Duration replicaStartTimeout,
         boolean paused,
+        boolean failsafeMode,
         boolean usePgRewind,
         boolean useSlots,
         Duration memberSlotsTtl,
@@ -128,6 +129,7 @@ public record Settings(
                             MOST_SECONDS)),
                     Duration.ofSeconds(within(postgresql, "postgresql.pg_ctl_timeout", 60, 0, 86_400)),
                     bool(document, "pause", false),
+                    bool(document, "failsafe_mode", false),
                     bool(postgresql, "use_pg_rewind", false),
                     bool(postgresql, "use_slots", true),
                     memberSlotsTtl(),
@@ -221,8 +223,8 @@ public record Settings(
 
     /** Modes that come with a later version and that the former configuration did not ask for. */
     public static List<String> newlyAsked(DynamicConfig former, DynamicConfig present) {
-        List<String> before = DynamicChecks.later(former);
-        return DynamicChecks.later(present).stream()
+        List<String> before = DynamicChecks.unsupported(former);
+        return DynamicChecks.unsupported(present).stream()
                 .filter(mode -> !before.contains(mode))
                 .toList();
     }

@@ -17,6 +17,8 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
         NONE,
         /** This node's lease in the store: the leader key hangs on it, and another node can have the key only when it has ended. */
         LEASE,
+        /** Every other member in the failsafe key has accepted this primary, and does not lead before this right ends. */
+        FAILSAFE,
         /** A former process of this agent led, and this one is taking its primary over. */
         ADOPTED
     }

@@ -64,7 +64,7 @@ final class Fencing {
 
     /** A fast stop writes a checkpoint, which takes time: only if the guard does not kill PostgreSQL before. */
     private static boolean beforeTheGuardActs(Situation s) {
-        WriteRight right = s.lease().writeRight();
+        WriteRight right = s.lease().writeRight().or(s.failsafe().right());
         return right.exists()
                 && !s.now()
                         .isAtOrAfter(
@@ -204,7 +204,8 @@ final class Fencing {
     }
 
     static Optional<Decision> guardLost(Situation s) {
-        boolean leads = s.iLead() || s.iLedBeforeTheOutage();
+        boolean leads =
+                s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists();
         if (s.node().guard().alive() || !leads) {
             return Optional.empty();
         }
@@ -217,7 +218,7 @@ final class Fencing {
         }
         if (s.memory().fencing().guardTried().isEmpty()) {
             return s.then(
-                    new Action.RestartGuard(true),
+                    new Action.RestartGuard(s.iLead() || s.iLedBeforeTheOutage()),
                     "the guard is gone: starting another",
                     s.memory().with(s.memory().fencing().triedGuardAt(s.now().monotonicNanos())));
         }

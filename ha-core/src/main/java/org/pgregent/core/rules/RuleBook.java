@@ -28,6 +28,13 @@ public final class RuleBook {
                     rule("a leader without a guard starts one or gives up the lead", Fencing::guardLost)
                             .notInPause()),
             chapter(
+                    "Failsafe mode: a primary without the store",
+                    always -> true,
+                    rule("a member did not accept this primary: it stops", FailsafeLeader::notAccepted)
+                            .notInPause(),
+                    rule("the primary asks all members in the failsafe key", FailsafeLeader::askTheMembers)
+                            .notInPause()),
+            chapter(
                     "Orders by hand are answered",
                     always -> true,
                     rule("an order is answered: done, or refused and why", Restarts::answered),
@@ -52,7 +59,8 @@ public final class RuleBook {
                             LeaderKey::formerSelf),
                     rule(
                             "the leader renews its lease, tells the guard, and writes status and history",
-                            LeaderKey::keepTheKey)),
+                            LeaderKey::keepTheKey),
+                    rule("the primary lists the members in the failsafe key", FailsafeLeader::keepTheMap)),
             chapter(
                     "The agent ends, or the leader hands over",
                     always -> true,
@@ -83,6 +91,10 @@ public final class RuleBook {
             chapter(
                     "The store does not answer",
                     s -> !s.cluster().reachable(),
+                    rule("a primary that all members have accepted goes on", FailsafeLeader::goOn),
+                    rule(
+                            "a replica moves its slots as the accepted primary says",
+                            FailsafeMember::slotsWithoutTheStore),
                     rule("a leader goes on until its lease ends; others wait", Recovery::storeAway)),
             chapter(
                     "PostgreSQL is down, starting, or needs a restart",
@@ -101,6 +113,12 @@ public final class RuleBook {
                                     "replay has paused for lack of max_connections or the like: restart with more",
                                     Restarts::forReplay)
                             .notInPause()),
+            chapter(
+                    "Failsafe mode: another node may be primary without the leader key",
+                    always -> true,
+                    rule(
+                            "a replica that accepted a primary, or is not in the failsafe key, does not lead",
+                            FailsafeMember::standBack)),
             chapter(
                     "This node leads",
                     Situation::iLead,

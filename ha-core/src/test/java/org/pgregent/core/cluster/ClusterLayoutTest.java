@@ -72,7 +72,8 @@ class ClusterLayoutTest {
             case "sync" -> layout.renderObject(view.sync().orElseThrow().value().fields());
             case "failover" ->
                 layout.renderFailover(view.failover().orElseThrow().value());
-            case "failsafe" -> layout.renderText(view.failsafe().orElseThrow().value());
+            case "failsafe" ->
+                layout.renderFailsafe(view.failsafe().orElseThrow().value());
             default ->
                 layout.renderObject(view.member(new NodeName(name.substring("members/".length())))
                         .orElseThrow()

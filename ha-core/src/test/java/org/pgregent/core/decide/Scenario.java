@@ -64,6 +64,7 @@ import org.pgregent.core.model.Versioned;
  * memory … restarting=CHECKPOINT planned=+60s/role:replica
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80 handedOver=1s tookIt
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
+ * failsafe key=n1,n2                                  (see FailsafeStory)
  * </pre>
  */
 final class Scenario {
@@ -79,6 +80,7 @@ final class Scenario {
     private Words node = new Words("stopped");
     private Words memory = new Words("");
     private Words peers = new Words("");
+    private FailsafeStory failsafe = new FailsafeStory(Map.of());
 
     /** The words of a line: {@code name=value}, or bare. */
     private static final class Words {
@@ -124,6 +126,7 @@ final class Scenario {
                 case "node" -> scenario.node = new Words(rest);
                 case "settings" -> scenario.settings(new Words(rest));
                 case "memory" -> scenario.memory = new Words(rest);
+                case "failsafe" -> scenario.failsafe = new FailsafeStory(new Words(rest).words);
                 case "peers" -> scenario.peers = new Words(rest);
                 default -> throw new IllegalArgumentException("not understood: " + line);
             }
@@ -221,7 +224,7 @@ final class Scenario {
                 status(),
                 cluster.get("failover").map(Scenario::failover),
                 Optional.empty(),
-                Optional.empty(),
+                failsafe.key(),
                 cluster.get("history").map(Scenario::history));
         return cluster.has("away") ? view.unreachable("the store does not answer") : view;
     }
@@ -328,7 +331,8 @@ final class Scenario {
                 node.has("claim") ? Optional.of("v-init") : Optional.empty(),
                 node.has("shutdown"),
                 orders(),
-                membership());
+                membership(),
+                failsafe.view());
     }
 
     /** What this node's note in its state folder says about the cluster. */
@@ -527,7 +531,8 @@ final class Scenario {
                 memory.get("ending"),
                 storeMemory(started),
                 leaderMemory(),
-                new FencingMemory(memory.has("mustStop"), memory.has("outageStopped"), ago("guardTried")),
+                new FencingMemory(
+                        memory.has("mustStop"), memory.has("outageStopped"), ago("guardTried"), failsafe.memory()),
                 new RaceMemory(
                         memory.time("resting").map(d -> NOW + d.toNanos()),
                         memory.has("tookIt") ? Optional.of("v-failover") : Optional.empty(),

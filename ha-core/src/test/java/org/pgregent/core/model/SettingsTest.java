@@ -220,8 +220,7 @@ class SettingsTest {
                 Map.of("use_slots", "maybe")));
 
         assertThat(s.warnings())
-                .hasSize(7)
-                .anySatisfy(w -> assertThat(w).contains("failsafe_mode is on").contains("counts as off"))
+                .hasSize(6)
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.use_slots is 'maybe'"))
                 .anySatisfy(w ->
                         assertThat(w).startsWith("synchronous_node_count is '-1', not a whole number of at least 0"));

@@ -15,6 +15,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
 
     static final String WRITABLE_ONLY_UNDER_A_LEASE = "writable-only-under-a-lease";
     static final String NOT_ON_A_LEASE_THAT_IS_OVER = "nothing-becomes-writable-on-a-lease-that-is-over";
+    static final String ACCEPTANCE_BINDS = "a-member-that-accepted-is-not-promoted";
     static final String TIMELINE_FORWARD = "timeline-goes-forward";
     static final String TIMELINE_ONCE = "a-timeline-is-begun-once";
     static final String ONLY_THE_HOLDER_WRITES = "only-the-holder-writes-leader-keys";
@@ -67,7 +68,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
      *
      * <p>Exceptions: in pause a primary keeps running without a lease on purpose. Before the first leader there is no lease yet.
      * For the length of one lease after the store lost its data or an operator deleted the leader key, the primary may take the
-     * key again if no other node holds it.
+     * key again if no other node holds it. In failsafe mode the acceptances of all members in the failsafe key stand for the lease.
      */
     private static Optional<String> writableWithoutLease(SimCluster cluster) {
         for (SimNode node : cluster.nodes()) {
@@ -85,6 +86,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
                 cluster.ledger().excused(node, true);
             } else if (cluster.ledger().hadLeader()
                     && !cluster.ledger().isExcused(node)
+                    && !cluster.failsafe().allAccepted(node)
                     && !cluster.faults().mistakes().wasRobbedLately(node)
                     && !(cluster.faults().leaderForgottenLately()
                             && cluster.store().holder().isEmpty())) {

@@ -130,6 +130,7 @@ final class Ledger {
 
     void becamePrimary(SimNode node, String how) {
         cluster.orders().becamePrimary(node);
+        cluster.failsafe().becamePrimary(node);
         PgServer pg = node.postgres();
         if (settled && cluster.setup().isQuiet()) {
             cluster.violated(Invariant.QUIET, node.name() + " became primary although nothing had happened");
@@ -354,6 +355,7 @@ final class Ledger {
                     pg.isReplica()
                             && !pg.isSilent()
                             && !pg.isUnreadable()
+                            && !cluster.failsafe().isOutside(node)
                             && node.agentAnswers()
                             && cluster.store().member(node.name()).isPresent()));
         }

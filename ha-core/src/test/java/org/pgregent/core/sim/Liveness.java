@@ -15,6 +15,7 @@ final class Liveness {
             "exceeds maximum replication lag",
             "not allowed to promote",
             "both began timeline",
+            "is not in the failsafe key",
             "belongs to a different cluster",
             "cannot be honoured by this version");
 

@@ -37,6 +37,7 @@ final class Mutants {
         all.addAll(keys());
         all.addAll(sight());
         all.addAll(scripts());
+        all.addAll(FailsafeMutants.all());
         all.addAll(plain());
         all.addAll(RuleMutants.all());
         return all;

@@ -41,7 +41,7 @@ class MutantsTest {
 
     private static void find(Mutant mutant) {
         TreeSet<String> others = new TreeSet<>();
-        int first = FIRST_SEEDS.getOrDefault(mutant.name(), 1);
+        int first = FIRST_SEEDS.getOrDefault(mutant.name(), FailsafeMutants.FIRST_SEEDS.getOrDefault(mutant.name(), 1));
         Optional<Simulation.Result> found = new Runs(
                         2, seed -> SimulationTest.of(seed).with(mutant).run())
                 .untilFirst(first, SEEDS_MAX, mutant::isFoundIn, result -> result.violation()

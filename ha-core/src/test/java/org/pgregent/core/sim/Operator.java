@@ -100,6 +100,12 @@ final class Operator {
         return written;
     }
 
+    void failsafeMode(boolean on) {
+        if (edit(all -> all.put("failsafe_mode", on))) {
+            cluster.trace().add("person", "failsafe_mode: " + on);
+        }
+    }
+
     boolean synchronousMode(boolean on) {
         boolean written = edit(all -> all.put("synchronous_mode", on));
         if (written) {

@@ -3,12 +3,14 @@ package org.pgregent.core.sim;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.OrderBoard;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.port.Failsafe;
 
 /** Runs the agent from {@code core.agent}. */
 class RealAgent implements SimAgent {
@@ -79,5 +81,20 @@ class RealAgent implements SimAgent {
     @Override
     public String sentence() {
         return agent.statusBoard().last().map(pass -> pass.decision().because()).orElse("");
+    }
+
+    @Override
+    public Optional<Duration> accept(Failsafe.Call call) {
+        return Optional.of(agent.acceptances().accept(call.name(), call.slots()))
+                .filter(answer -> answer.outcome() == Acceptances.Outcome.ACCEPTED)
+                .map(Acceptances.Answer::binds);
+    }
+
+    @Override
+    public boolean isOutsideFailsafe() {
+        return agent.statusBoard()
+                .last()
+                .map(pass -> pass.failsafeBars(pass.node().name()))
+                .orElse(false);
     }
 }

@@ -193,6 +193,11 @@ record Setup(
         return faults.isEmpty();
     }
 
+    /** Seeds from 2,000,000 to 3,999,999 run with {@code failsafe_mode}. */
+    boolean failsafeMode() {
+        return (seed / 1_000_000 & 2) != 0;
+    }
+
     Duration raceBackoff() {
         return Duration.ofSeconds(seed % 4 == 0 ? 15 : 0);
     }
@@ -222,6 +227,9 @@ record Setup(
         all.put("primary_start_timeout", 90);
         all.put("maximum_lag_on_failover", 1_048_576);
         all.put("check_timeline", true);
+        if (failsafeMode()) {
+            all.put("failsafe_mode", true);
+        }
         all.put("primary_race_backoff", (int) raceBackoff().toSeconds());
         all.put("slots", Map.of("barman", Map.of("type", "physical")));
         all.put("postgresql", postgresql);

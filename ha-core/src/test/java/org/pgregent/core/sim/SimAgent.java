@@ -7,6 +7,7 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.OrderBoard;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.port.Failsafe;
 
 /** The agent on a simulated node: the real one, or {@link ToyAgent}, which tests the simulator. */
 interface SimAgent {
@@ -17,6 +18,16 @@ interface SimAgent {
 
     /** An operator orders something for this node. */
     default void order(NodeOrder order, Consumer<OrderBoard.Answer> asker) {}
+
+    /** {@code POST /failsafe}: for how long this node is bound, if it accepts. */
+    default Optional<Duration> accept(Failsafe.Call call) {
+        return Optional.empty();
+    }
+
+    /** Whether its last pass found that the failsafe key keeps it from leading. */
+    default boolean isOutsideFailsafe() {
+        return false;
+    }
 
     /** Why the agent ended; empty while it runs. */
     Optional<String> ended();

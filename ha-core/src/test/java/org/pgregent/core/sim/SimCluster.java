@@ -22,6 +22,7 @@ final class SimCluster {
     private final SimNetwork network;
     private final SimStore store;
     private final Replication replication = new Replication(this);
+    private final FailsafeLedger failsafe = new FailsafeLedger(this);
     private final Ledger ledger;
     private final Faults faults;
     private final Operator operator;
@@ -96,6 +97,10 @@ final class SimCluster {
 
     Ledger ledger() {
         return ledger;
+    }
+
+    FailsafeLedger failsafe() {
+        return failsafe;
     }
 
     Faults faults() {

@@ -81,6 +81,10 @@ final class SimNode {
         return process.filter(SimProcess::isAlive);
     }
 
+    Optional<SimAgent> agent() {
+        return agent;
+    }
+
     Optional<SimDcs> dcs() {
         return dcs;
     }
@@ -183,6 +187,7 @@ final class SimNode {
                         new SimPostgres(this, life),
                         new SimDeadman(this, life),
                         new SimPeers(this, life),
+                        new SimFailsafe(this, life),
                         clock.seenBy(life),
                         new SimTasks(this, life),
                         new SimScripts(this, life),

@@ -52,6 +52,7 @@ final class SimPeers extends SimPort implements Peers {
             return;
         }
         PeerAnswer answer = answerOf(other);
+        cluster.failsafe().answered(node, answer);
         if (cluster.network().open(other.index(), node.index())) {
             process.deliver(cluster.network().latency(), () -> {
                 asking.answers.set(place, answer);
@@ -85,7 +86,8 @@ final class SimPeers extends SimPort implements Peers {
                 Optional.of(new Lsn(pg.wal.lsn())),
                 Optional.of(new Timeline(pg.wal.branch().timeline())),
                 other.tags(),
-                pg.isUnreadable(),
+                pg.isUnreadable()
+                        || other.agent().map(SimAgent::isOutsideFailsafe).orElse(false),
                 false);
     }
 }

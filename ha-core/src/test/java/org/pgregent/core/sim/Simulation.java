@@ -161,6 +161,7 @@ final class Simulation {
         Scheduler scheduler = cluster.scheduler();
         mutant.world().accept(cluster);
         cluster.begin();
+        cluster.failsafe().switchTheModeNowAndThen();
         if (cluster.setup().faultsFromStart()) {
             cluster.faults().begin();
         } else {

@@ -56,7 +56,16 @@ class SimulationTest {
         assertThat(sums[4]).as("restarts that a person ordered").isGreaterThan(SEEDS);
         assertThat(sums[5]).as("fresh copies that a person ordered").isGreaterThan(SEEDS / 5);
         assertThat(sums[3]).as("those after which another led, of " + sums[2]).isGreaterThan(sums[2] * 9 / 10);
+        decided.addAll(rulesOfFailsafeSeeds());
         assertEveryRuleDecided(decided);
+    }
+
+    private static Set<String> rulesOfFailsafeSeeds() {
+        Set<String> decided = new TreeSet<>();
+        Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run())
+                .untilFirstFailure(2_000_001, 40, result -> decided.addAll(result.rules()));
+        assertThat(failed).as(() -> failed.orElseThrow().report(60)).isEmpty();
+        return decided;
     }
 
     private static void assertEveryRuleDecided(Set<String> decided) {

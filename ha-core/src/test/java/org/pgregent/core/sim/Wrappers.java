@@ -16,6 +16,7 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
@@ -35,32 +36,100 @@ final class Wrappers {
 
     static Ports with(Ports p, Dcs dcs) {
         return new Ports(
-                dcs, p.postgres(), p.deadman(), p.peers(), p.clock(), p.tasks(), p.scripts(), p.chance(), p.waker());
+                dcs,
+                p.postgres(),
+                p.deadman(),
+                p.peers(),
+                p.failsafe(),
+                p.clock(),
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
     }
 
     static Ports with(Ports p, Postgres postgres) {
         return new Ports(
-                p.dcs(), postgres, p.deadman(), p.peers(), p.clock(), p.tasks(), p.scripts(), p.chance(), p.waker());
+                p.dcs(),
+                postgres,
+                p.deadman(),
+                p.peers(),
+                p.failsafe(),
+                p.clock(),
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
     }
 
     static Ports with(Ports p, Deadman deadman) {
         return new Ports(
-                p.dcs(), p.postgres(), deadman, p.peers(), p.clock(), p.tasks(), p.scripts(), p.chance(), p.waker());
+                p.dcs(),
+                p.postgres(),
+                deadman,
+                p.peers(),
+                p.failsafe(),
+                p.clock(),
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
     }
 
     static Ports with(Ports p, Peers peers) {
         return new Ports(
-                p.dcs(), p.postgres(), p.deadman(), peers, p.clock(), p.tasks(), p.scripts(), p.chance(), p.waker());
+                p.dcs(),
+                p.postgres(),
+                p.deadman(),
+                peers,
+                p.failsafe(),
+                p.clock(),
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
+    }
+
+    static Ports with(Ports p, Failsafe failsafe) {
+        return new Ports(
+                p.dcs(),
+                p.postgres(),
+                p.deadman(),
+                p.peers(),
+                failsafe,
+                p.clock(),
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
     }
 
     static Ports with(Ports p, Scripts scripts) {
         return new Ports(
-                p.dcs(), p.postgres(), p.deadman(), p.peers(), p.clock(), p.tasks(), scripts, p.chance(), p.waker());
+                p.dcs(),
+                p.postgres(),
+                p.deadman(),
+                p.peers(),
+                p.failsafe(),
+                p.clock(),
+                p.tasks(),
+                scripts,
+                p.chance(),
+                p.waker());
     }
 
     static Ports with(Ports p, Clock clock) {
         return new Ports(
-                p.dcs(), p.postgres(), p.deadman(), p.peers(), clock, p.tasks(), p.scripts(), p.chance(), p.waker());
+                p.dcs(),
+                p.postgres(),
+                p.deadman(),
+                p.peers(),
+                p.failsafe(),
+                clock,
+                p.tasks(),
+                p.scripts(),
+                p.chance(),
+                p.waker());
     }
 
     static class OtherDcs implements Dcs {

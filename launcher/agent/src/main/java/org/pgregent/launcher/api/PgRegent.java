@@ -146,7 +146,7 @@ public final class PgRegent implements AutoCloseable {
         if (pass.node().postgres().isReplica()) {
             become(Role.REPLICA);
         } else {
-            boolean writes = leads
+            boolean writes = (leads || pass.failsafeRight().exists())
                     && pass.node().postgres().isPrimary()
                     && !pass.decision().memory().fencing().mustStop();
             become(writes ? Role.PRIMARY : Role.NONE);

@@ -66,8 +66,7 @@ final class DynamicKeys {
                         .or(1)
                         .later(),
                 flag("failsafe_mode", "stay primary without the store while all members answer")
-                        .or(false)
-                        .later(),
+                        .or(false),
                 flag("pause", "maintenance: look, but do not touch"),
                 text("member_slots_ttl", "how long the slot of an absent member is kept")
                         .or("30min"),

@@ -15,6 +15,7 @@ import org.pgregent.launcher.security.Ciphers;
  * @param tls empty for plain HTTP
  * @param outgoing what this node shows to other members
  * @param threads of the server
+ * @param outgoingLogin {@code user:password} that this node sends with {@code POST /failsafe}
  */
 public record RestConfig(
         Address listen,
@@ -24,7 +25,8 @@ public record RestConfig(
         Headers headers,
         TlsFiles outgoing,
         int threads,
-        int backlog) {
+        int backlog,
+        Optional<String> outgoingLogin) {
 
     /**
      * Who may make requests that change something.
@@ -108,11 +110,13 @@ public record RestConfig(
                     "names no host, and connect_address is missing",
                     "set " + section.at("connect_address") + " to the host:port other members reach this node at");
         }
+        Optional<String> login = credentials(section.section("authentication"));
+        Section ctlLogin = ctl.section("authentication");
         return new RestConfig(
                 listen,
                 connect,
                 new Rights(
-                        credentials(section.section("authentication")),
+                        login,
                         section.flag("allow_unauthenticated", false),
                         section.lines("allowlist"),
                         section.flag("allowlist_include_members", false)),
@@ -124,7 +128,10 @@ public record RestConfig(
                                 .orElse(ServerTokens.ORIGINAL)),
                 files(ctl, Optional.empty()),
                 (int) section.whole("thread_pool_size", 5, 1, 1000),
-                (int) section.whole("request_queue_size", 5, 0, 4096));
+                (int) section.whole("request_queue_size", 5, 0, 4096),
+                ctlLogin.text("username")
+                        .flatMap(user -> ctlLogin.text("password").map(password -> user + ":" + password))
+                        .or(() -> login));
     }
 
     private static Optional<String> credentials(Section login) {

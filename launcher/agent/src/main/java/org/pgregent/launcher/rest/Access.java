@@ -8,6 +8,7 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.HostAndPort;
@@ -85,12 +86,33 @@ final class Access {
 
     /** Why this caller may not change anything, if it may not. */
     Optional<Reply> refusal(Caller caller) {
+        return refusal(caller, this::isMember);
+    }
+
+    /**
+     * The same for {@code POST /failsafe}, with which a caller can hold off a failover. The primary's member key may have expired, so the
+     * addresses in the failsafe key count as members. A caller that must log in is checked against {@code allowlist} only if that is set.
+     */
+    Optional<Reply> refusalOfFailsafe(Caller caller) {
+        boolean anyAddress = wantsLogin() && configured.rights().allowlist().isEmpty();
+        return refusal(
+                caller,
+                from -> anyAddress
+                        || isMember(from)
+                        || cluster.get().stream()
+                                .flatMap(view -> view.failsafeMap().apiUrls().values().stream())
+                                .anyMatch(url -> isAddressOf(url, from)));
+    }
+
+    private Optional<Reply> refusal(Caller caller, Predicate<InetAddress> member) {
         Configured now = configured;
         InetAddress from = caller.from();
         if (!now.isAny()) {
-            return now.rights().allowUnauthenticated() || isNear(from) ? Optional.empty() : Optional.of(denied());
+            return now.rights().allowUnauthenticated() || from.isLoopbackAddress() || member.test(from)
+                    ? Optional.empty()
+                    : Optional.of(denied());
         }
-        if (now.listed() && !now.list().contains(from) && !(now.rights().allowMembers() && isMember(from))) {
+        if (now.listed() && !now.list().contains(from) && !(now.rights().allowMembers() && member.test(from))) {
             return Optional.of(denied());
         }
         if (now.certificates() && !caller.certified()) {

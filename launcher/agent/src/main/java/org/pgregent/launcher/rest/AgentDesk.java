@@ -2,13 +2,17 @@ package org.pgregent.launcher.rest;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.TimeUnit;
+import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.OrderBoard.Answer;
 import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeOrder;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
@@ -62,5 +66,23 @@ public final class AgentDesk implements NodeDesk {
     @Override
     public Instant wall() {
         return clock.wall();
+    }
+
+    @Override
+    public boolean failsafeMode() {
+        return settings().map(Settings::failsafeMode).orElse(false);
+    }
+
+    @Override
+    public Acceptances.Answer accept(NodeName primary, Map<String, Lsn> slots) {
+        return agent.acceptances().accept(primary, slots);
+    }
+
+    @Override
+    public Lsn position() {
+        return agent.statusBoard()
+                .last()
+                .flatMap(pass -> pass.node().postgres().wal().position())
+                .orElse(Lsn.ZERO);
     }
 }

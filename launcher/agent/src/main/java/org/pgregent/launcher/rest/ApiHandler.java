@@ -50,6 +50,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final SlowRequests slow;
     private final ExecutorService changes = threads("rest-change");
     private final ExecutorService readers = threads("rest-store");
+
+    /** Apart from other changes, which may take minutes: a primary stops if this request is turned away. */
+    private final ExecutorService failsafe = threads("rest-failsafe");
+
     private volatile Map<String, String> headers;
 
     ApiHandler(RestApi api, RestConfig config, SlowRequests slow) {
@@ -110,7 +114,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         if (CHANGING.contains(request.getMethod())) {
             // These wait for what they ask for, however long it takes: health checks must not wait behind them.
             request.addIdleTimeoutListener(timeout -> false);
-            exchange.answerOn(changes, () -> change(exchange));
+            exchange.answerOn(exchange.path().equals("/failsafe") ? failsafe : changes, () -> change(exchange));
         } else if (request.getMethod().equals("GET") && OF_THE_STORE.contains(RestApi.firstOf(exchange.path()))) {
             exchange.answerOn(readers, () -> look(exchange));
         } else if (isForEvents(exchange)) {
@@ -158,6 +162,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     public void close() {
         changes.shutdownNow();
         readers.shutdownNow();
+        failsafe.shutdownNow();
     }
 
     private interface Work {
@@ -237,6 +242,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
         void send(Reply reply) {
             response.setStatus(reply.status());
+            reply.headers().forEach((name, value) -> response.getHeaders().put(name, value));
             if (reply.status() == 401) {
                 response.getHeaders().put(HttpHeader.WWW_AUTHENTICATE, "Basic realm=\"Patroni\"");
             }

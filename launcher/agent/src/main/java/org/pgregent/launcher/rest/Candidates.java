@@ -38,6 +38,9 @@ final class Candidates {
         if (!member.isRunning()) {
             return Optional.of("its PostgreSQL is " + member.state());
         }
+        if (pass.failsafeBars(member.name())) {
+            return Optional.of("it is not in the failsafe key");
+        }
         return lacksTheMode(member, pass)
                 .or(() -> Eligibility.objection(Candidate.of(member), pass.cluster(), pass.settings())
                         .map(objection -> "it is " + objection.ofMember()))

@@ -56,7 +56,8 @@ final class ChangeApi {
         if (deed.isEmpty()) {
             return Reply.unsupported(method);
         }
-        Optional<Reply> refusal = access.refusal(caller);
+        Optional<Reply> refusal =
+                what.equals("POST failsafe") ? access.refusalOfFailsafe(caller) : access.refusal(caller);
         if (refusal.isPresent()) {
             return refusal.get();
         }
@@ -84,8 +85,7 @@ final class ChangeApi {
             case "POST reload" -> Optional.of(fields -> operations.reload());
             case "PATCH config" -> Optional.of(fields -> configuration.patch(fields, access.wantsLogin()));
             case "PUT config" -> Optional.of(fields -> configuration.put(fields, access.wantsLogin()));
-            // The mode is never on here, which is what this answer says.
-            case "POST failsafe" -> Optional.of(fields -> Reply.page(502, "Bad Gateway"));
+            case "POST failsafe" -> Optional.of(operations::failsafe);
             // Of a mode for tests on Windows; elsewhere it does nothing but answer.
             case "POST sigterm" -> Optional.of(fields -> Reply.text(202, "shutdown scheduled"));
             // Events between the parts of a Citus cluster; without one there is nothing to do about them.

@@ -73,9 +73,14 @@ final class ContractMetrics {
                 "patroni_failover_priority",
                 "Failover priority of this node.",
                 tags.noFailover() ? 0 : tags.failoverPriority());
-        // These belong to a mode that is never on here.
-        text.gauge("patroni_failsafe_mode_enabled", "Value is 1 if failsafe mode is enabled, 0 otherwise.", false);
-        text.gauge("patroni_failsafe_member", "Value is 1 if this node is a failsafe member, 0 otherwise.", false);
+        text.gauge(
+                "patroni_failsafe_mode_enabled",
+                "Value is 1 if failsafe mode is enabled, 0 otherwise.",
+                node.failsafe().enabled());
+        text.gauge(
+                "patroni_failsafe_member",
+                "Value is 1 if this node is a failsafe member, 0 otherwise.",
+                node.failsafe().member());
     }
 
     /** Two digits for each part. */
@@ -130,7 +135,10 @@ final class ContractMetrics {
     private static void cluster(MetricsText text, NodeStatus node) {
         PostgresView pg = node.postgres();
         text.gauge("patroni_cluster_unlocked", "Value is 1 if the cluster is unlocked, 0 if locked.", node.unlocked());
-        text.gauge("patroni_failsafe_mode_is_active", "Value is 1 if failsafe mode is active, 0 if inactive.", false);
+        text.gauge(
+                "patroni_failsafe_mode_is_active",
+                "Value is 1 if failsafe mode is active, 0 if inactive.",
+                node.failsafe().active());
         text.gauge(
                 "patroni_postgres_timeline",
                 "Postgres timeline of this node (if running), 0 otherwise.",

@@ -44,6 +44,9 @@ final class ExplainJson {
                     .runningTask()
                     .ifPresent(task -> json.put("task", task.kind().name()));
             json.put("guard_armed", last.node().guard().isArmed());
+            if (last.settings().failsafeMode()) {
+                json.put("failsafe", FailsafeStatus.explained(last, nowNanos));
+            }
         });
         turnovers.forEach((kind, turnover) -> json.put("last_" + kind.word(), turnover(turnover)));
         json.put("changes", changes(changes));

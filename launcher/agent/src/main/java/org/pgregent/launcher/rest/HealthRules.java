@@ -104,6 +104,9 @@ final class HealthRules {
         boolean streams = node.isRunning() && node.postgres().isStreaming();
         boolean leaderKnown =
                 node.storeFresh() || node.postgres().wal().latestEnd().isPresent();
+        if (streams && !leaderKnown && node.failsafe().active()) {
+            return OK;
+        }
         if (!streams || !leaderKnown) {
             return UNAVAILABLE;
         }

@@ -6,7 +6,9 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -47,8 +49,8 @@ public final class HttpPeers implements Peers {
     }
 
     /**
-     * The contract: agents do not verify each other's certificates. So they send no password either, which the questions asked here
-     * do not need: it would go to whatever machine has a member's address.
+     * The contract: agents do not verify each other's certificates. So they send a password only with {@link #post}, which needs
+     * it: it would go to whatever machine has a member's address.
      */
     private static Way way(TlsFiles shown) throws IOException {
         HttpClient client = HttpClient.newBuilder()
@@ -143,6 +145,22 @@ public final class HttpPeers implements Peers {
                 });
     }
 
+    /** Takes no longer than the timeout. */
+    CompletableFuture<HttpResponse<String>> post(
+            String url, String json, Optional<String> credentials, Duration timeout) {
+        return request(url, timeout)
+                .thenCompose(get -> {
+                    HttpRequest.Builder post = HttpRequest.newBuilder(get, (name, value) -> true)
+                            .header("Content-Type", "application/json")
+                            .POST(HttpRequest.BodyPublishers.ofString(json));
+                    credentials
+                            .map(login -> Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)))
+                            .ifPresent(login -> post.header("Authorization", "Basic " + login));
+                    return send(way.client(), post.build(), timeout);
+                })
+                .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
     /** The timeout covers all of it, the body too, which the client's own does not. */
     private static CompletableFuture<HttpResponse<String>> send(
             HttpClient client, HttpRequest request, Duration timeout) {
@@ -152,7 +170,7 @@ public final class HttpPeers implements Peers {
                 .whenComplete((response, failure) -> sent.cancel(true));
     }
 
-    private static String reason(Throwable failure) {
+    static String reason(Throwable failure) {
         return failure.getCause() == null ? failure.toString() : reason(failure.getCause());
     }
 

@@ -2,8 +2,12 @@ package org.pgregent.launcher.rest;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.OrderBoard.Answer;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeOrder;
 
 /** What a person's request to this very node needs of its agent. For many threads. */
@@ -20,6 +24,15 @@ interface NodeDesk {
 
     /** Has this node's configuration read again, soon. */
     void reload();
+
+    /** As the agent last saw it. */
+    boolean failsafeMode();
+
+    /** A primary asks this node not to lead. Blocks until the acceptance is on disk. */
+    Acceptances.Answer accept(NodeName primary, Map<String, Lsn> slots);
+
+    /** The end of this node's WAL as the agent last saw it; zero if unknown. */
+    Lsn position();
 
     Instant wall();
 }

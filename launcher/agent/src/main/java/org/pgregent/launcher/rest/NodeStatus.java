@@ -53,7 +53,8 @@ public record NodeStatus(
         long maximumLag,
         boolean alive,
         boolean unguarded,
-        Optional<RestartPlan> plannedRestart) {
+        Optional<RestartPlan> plannedRestart,
+        FailsafeStatus failsafe) {
 
     /**
      * @param pass empty before the first one
@@ -74,6 +75,7 @@ public record NodeStatus(
         boolean fresh = everRead && age.compareTo(ttl) < 0;
         // As the last pass had them: they may have been read anew since the start.
         Tags tags = pass.map(p -> p.node().tags()).orElse(local.tags());
+        FailsafeStatus failsafe = pass.map(p -> FailsafeStatus.of(p, nowNanos)).orElse(FailsafeStatus.OFF);
         return new NodeStatus(
                 local.scope(),
                 local.name(),
@@ -82,7 +84,9 @@ public record NodeStatus(
                 postgres,
                 state(pass, postgres),
                 postgres.role().orElseGet(() -> MemberFields.role(postgres)),
-                pass.map(p -> leads(p, local.name(), fresh, nowNanos)).orElse(false),
+                failsafe.leads()
+                        || pass.map(p -> leads(p, local.name(), fresh, nowNanos))
+                                .orElse(false),
                 fresh,
                 pass.map(p -> p.settings().paused()).orElse(false),
                 !fresh || cluster.leader().isEmpty(),
@@ -97,9 +101,11 @@ public record NodeStatus(
                                                 .guardTried()
                                                 .isPresent()
                                 || p.node().postgres().dataDir() == DataDir.INACCESSIBLE
+                                || p.failsafeBars(local.name())
                                 || isBarred(p))
                         .orElse(false),
-                pass.flatMap(p -> p.decision().memory().restart().planned()));
+                pass.flatMap(p -> p.decision().memory().restart().planned()),
+                failsafe);
     }
 
     private static String state(Optional<Pass> pass, PostgresView postgres) {
@@ -127,7 +133,8 @@ public record NodeStatus(
                 node.claim(),
                 node.shutdownRequested(),
                 node.orders(),
-                node.membership());
+                node.membership(),
+                node.failsafe());
     }
 
     /** By the modes that come later; a Patroni in this cluster must not leave it to this node then. */

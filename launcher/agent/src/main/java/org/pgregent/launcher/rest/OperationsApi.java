@@ -39,6 +39,10 @@ public final class OperationsApi {
         return new OperationsApi(desk);
     }
 
+    Reply failsafe(Map<String, Object> body) {
+        return FailsafeApi.answer(desk, body);
+    }
+
     /** Now, or at a time. */
     Reply restart(Map<String, Object> body) throws InterruptedException {
         for (Map.Entry<String, Object> field : body.entrySet()) {

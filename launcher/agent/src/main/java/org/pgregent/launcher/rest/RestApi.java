@@ -27,7 +27,16 @@ public final class RestApi {
     private static final String PAGE = "text/html;charset=utf-8";
 
     /** @param type empty when there is no body */
-    record Reply(int status, String type, String body) {
+    record Reply(int status, String type, String body, Map<String, String> headers) {
+
+        Reply(int status, String type, String body) {
+            this(status, type, body, Map.of());
+        }
+
+        Reply with(Map<String, String> ownHeaders) {
+            return new Reply(status, type, body, ownHeaders);
+        }
+
         static Reply json(int status, Object document) {
             return new Reply(status, JSON, RestJson.write(document));
         }
@@ -168,7 +177,8 @@ public final class RestApi {
             case "config" -> latest().map(RestApi::config).orElseGet(RestApi::noStore);
             case "failsafe" ->
                 latest().flatMap(ClusterView::failsafe)
-                        .flatMap(value -> RestJson.object(value.value()))
+                        .map(key -> key.value().apiUrls())
+                        .filter(members -> !members.isEmpty())
                         .map(members -> Reply.json(200, members))
                         .orElseGet(() -> Reply.text(502, "the failsafe key is not there, for failsafe_mode is not on"));
             case "metrics" -> new Reply(200, "text/plain", own.metrics(status()));

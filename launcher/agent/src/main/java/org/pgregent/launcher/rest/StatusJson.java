@@ -49,6 +49,9 @@ final class StatusJson {
             // The contract's word for a node that must not be waited for in a race.
             json.put("watchdog_failed", true);
         }
+        if (node.failsafe().active()) {
+            json.put("failsafe_mode_is_active", true);
+        }
         json.put("dcs_last_seen", node.storeSeen());
         if (!node.publishedTags().isEmpty()) {
             json.put("tags", node.publishedTags());

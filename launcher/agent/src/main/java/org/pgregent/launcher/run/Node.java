@@ -23,6 +23,7 @@ import org.pgregent.launcher.config.Reload;
 import org.pgregent.launcher.config.ServerConfig;
 import org.pgregent.launcher.config.StateFolder;
 import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.launcher.rest.HttpFailsafe;
 import org.pgregent.launcher.rest.HttpPeers;
 import org.pgregent.launcher.rest.Meters;
 import org.pgregent.launcher.rest.RestApi;
@@ -185,6 +186,7 @@ public final class Node implements Work {
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
+        injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingLogin());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
             ServerConfig server = injector.getInstance(ServerConfig.class);
             // It tells the agent of changes on its own, on another thread; the agent hears one at a time.

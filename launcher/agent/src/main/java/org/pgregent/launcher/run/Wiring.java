@@ -29,6 +29,7 @@ import org.pgregent.launcher.config.ServerConfig;
 import org.pgregent.launcher.rest.AgentDesk;
 import org.pgregent.launcher.rest.ConfigApi;
 import org.pgregent.launcher.rest.HandoverApi;
+import org.pgregent.launcher.rest.HttpFailsafe;
 import org.pgregent.launcher.rest.HttpPeers;
 import org.pgregent.launcher.rest.Meters;
 import org.pgregent.launcher.rest.OperationsApi;
@@ -113,6 +114,15 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
+    HttpFailsafe failsafe(HttpPeers peers) throws IOException {
+        return new HttpFailsafe(
+                peers,
+                config.rest().outgoingLogin(),
+                config.own().privateFolder("launcher").resolve("failsafe"));
+    }
+
+    @Provides
+    @Singleton
     Dcs dcs(LocalNode local, Meters meters) throws DcsException, IOException {
         LauncherConfig.Store store = config.store();
         Dcs dcs = store.provider()
@@ -168,6 +178,7 @@ final class Wiring extends AbstractModule {
             Postgres postgres,
             Deadman deadman,
             Peers peers,
+            HttpFailsafe failsafe,
             Clock clock,
             Tasks tasks,
             PgPostgres server,
@@ -182,6 +193,7 @@ final class Wiring extends AbstractModule {
                         postgres,
                         deadman,
                         peers,
+                        failsafe,
                         clock,
                         tasks,
                         server.scripts(),

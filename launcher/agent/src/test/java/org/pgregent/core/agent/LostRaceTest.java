@@ -17,6 +17,7 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Scripts;
@@ -49,22 +50,28 @@ class LostRaceTest {
         Runnable waker = () -> {};
         LeaseKeeper lease = new LeaseKeeper(dcs, clock);
         lease.renewIfDue(settings, false, CALL);
+        LocalNode local = new LocalNode(
+                "main",
+                new NodeName("n1"),
+                layout.base(),
+                "postgres://n1:5432/postgres",
+                "http://n1:8008/patroni",
+                Tags.NONE,
+                Optional.empty(),
+                Optional.empty(),
+                Duration.ofSeconds(20));
+        Failsafe nothingNoted = (Failsafe) Proxy.newProxyInstance(
+                Failsafe.class.getClassLoader(),
+                new Class<?>[] {Failsafe.class},
+                (proxy, method, arguments) -> Map.of());
         Effects effects = new Effects(
-                new LocalNode(
-                        "main",
-                        new NodeName("n1"),
-                        layout.base(),
-                        "postgres://n1:5432/postgres",
-                        "http://n1:8008/patroni",
-                        Tags.NONE,
-                        Optional.empty(),
-                        Optional.empty(),
-                        Duration.ofSeconds(20)),
+                local,
                 dcs,
                 layout,
                 unused(Deadman.class),
                 lease,
                 new PeerKeeper(unused(Peers.class), clock, waker),
+                new FailsafeKeeper(() -> local, nothingNoted, clock, waker),
                 new PostgresWork(
                         unused(Postgres.class),
                         unused(Scripts.class),

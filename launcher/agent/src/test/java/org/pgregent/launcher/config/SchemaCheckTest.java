@@ -129,7 +129,8 @@ class SchemaCheckTest {
                 .singleElement()
                 .asString()
                 .startsWith("not yet used, for it comes with a later version: ")
-                .contains("bootstrap.dcs.failsafe_mode", "watchdog.device");
+                .contains("watchdog.device")
+                .doesNotContain("failsafe_mode");
     }
 
     @Test

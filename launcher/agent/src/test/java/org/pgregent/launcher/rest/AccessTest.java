@@ -99,4 +99,16 @@ class AccessTest {
         assertThat(asked(access, "127.0.0.1", "", false)).isEqualTo("401 no auth header received");
         assertThat(asked(access, STRANGER, "a:b", false)).isEqualTo("may");
     }
+
+    @Test
+    void aPrimaryWhoseMemberKeyHasExpiredMayPostToFailsafeOnly() throws IOException {
+        desk.set("failsafe", "{\"n8\": \"http://192.0.2.8:8008/patroni\"}");
+        Caller primary = new Caller(InetAddress.getByName("192.0.2.8"), Optional.empty(), false);
+        Caller stranger = new Caller(InetAddress.getByName(STRANGER), Optional.empty(), false);
+        for (Access access : List.of(listed(false), listed(true))) {
+            assertThat(access.refusalOfFailsafe(primary)).isEmpty();
+            assertThat(access.refusal(primary)).isPresent();
+            assertThat(access.refusalOfFailsafe(stranger)).isPresent();
+        }
+    }
 }

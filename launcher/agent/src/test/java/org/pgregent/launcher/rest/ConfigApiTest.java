@@ -169,7 +169,6 @@ class ConfigApiTest {
         assertThat(api.put(Map.of("slots", Map.of("kept", Map.of("type", "logical"))), true)
                         .body())
                 .startsWith("slots.kept (logical): ");
-        assertThat(api.patch(Map.of("failsafe_mode", true), true).status()).isEqualTo(422);
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
 
         store("{\"ttl\": 30, \"synchronous_mode\": true}");

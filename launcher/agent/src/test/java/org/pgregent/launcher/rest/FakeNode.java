@@ -5,6 +5,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.OrderBoard.Answer;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decider;
@@ -15,6 +16,7 @@ import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Membership;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeOrder;
@@ -122,5 +124,20 @@ final class FakeNode implements NodeDesk {
     @Override
     public Instant wall() {
         return Instant.parse("2026-11-21T03:30:00Z");
+    }
+
+    @Override
+    public boolean failsafeMode() {
+        return false;
+    }
+
+    @Override
+    public Acceptances.Answer accept(NodeName primary, Map<String, Lsn> slots) {
+        return new Acceptances.Answer(Acceptances.Outcome.MODE_OFF, Duration.ZERO);
+    }
+
+    @Override
+    public Lsn position() {
+        return Lsn.ZERO;
     }
 }

@@ -100,7 +100,8 @@ class HealthRulesTest {
                 p.maximumLag(),
                 true,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                FailsafeStatus.OFF);
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
                 .allSatisfy(path -> assertThat(answer(path, unlocked)).isEqualTo(503));

@@ -115,7 +115,7 @@ class RestServerTest {
     }
 
     /** Modes that Patroni accepts and this version does not support yet. */
-    private static final Pattern LATER = Pattern.compile("\"(synchronous|failsafe)_mode\": true");
+    private static final Pattern LATER = Pattern.compile("\"synchronous_mode\": true");
 
     @Test
     void theStartIsSaidAsToolsKnowIt() throws Exception {

@@ -84,7 +84,8 @@ final class Served {
                 new Headers(Map.of("X-Own", "yes"), Map.of("X-Safe", "yes"), ServerTokens.MINIMAL),
                 nothing,
                 5,
-                5);
+                5,
+                Optional.empty());
     }
 
     static Rights rights(Optional<String> credentials, boolean allowAll) {

@@ -86,7 +86,8 @@ class StatusJsonTest {
                 1_048_576,
                 true,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                FailsafeStatus.OFF);
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(RestJson.write(StatusJson.of(stopped)))
@@ -139,6 +140,7 @@ class StatusJsonTest {
                 p.maximumLag(),
                 p.alive(),
                 unguarded,
-                planned);
+                planned,
+                FailsafeStatus.OFF);
     }
 }

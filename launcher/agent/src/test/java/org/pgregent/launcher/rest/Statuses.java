@@ -49,7 +49,8 @@ public final class Statuses {
                 1_048_576,
                 true,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                FailsafeStatus.OFF);
     }
 
     static NodeStatus replica() {
@@ -82,7 +83,8 @@ public final class Statuses {
                 1_048_576,
                 true,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                FailsafeStatus.OFF);
     }
 
     static Replica row(String name) {

@@ -186,7 +186,8 @@ class TransportTest {
                 config.headers(),
                 config.outgoing(),
                 config.threads(),
-                backlog);
+                backlog,
+                Optional.empty());
     }
 
     @Test

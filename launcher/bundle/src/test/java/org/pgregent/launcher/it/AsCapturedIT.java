@@ -47,15 +47,6 @@ class AsCapturedIT {
     private static final Pattern METRICS_BEYOND =
             Pattern.compile("patroni_(failover_priority|failsafe_member|failsafe_mode_enabled)\\b");
 
-    /**
-     * Set in the captured cluster from the sixth situation on. This version does not support it yet, so this cluster runs without
-     * it.
-     */
-    private static final Set<String> LATER = Set.of("failsafe_mode");
-
-    /** The answer while failsafe_mode is off. */
-    private static final String NO_FAILSAFE = "502";
-
     private interface Ask {
         String now() throws IOException, InterruptedException;
     }
@@ -100,7 +91,9 @@ class AsCapturedIT {
             configure(third, "{\"pause\": true}");
             compare("03-paused");
 
-            configure(third, "{\"pause\": null, \"slots\": {\"perm\": {\"type\": \"physical\"}}}");
+            configure(
+                    third,
+                    "{\"pause\": null, \"failsafe_mode\": true, \"slots\": {\"perm\": {\"type\": \"physical\"}}}");
             OperationsIT.await(harness, "pause", false);
             planAndSwitchOver(harness, first, inOrder.get(1));
 
@@ -183,10 +176,9 @@ class AsCapturedIT {
 
     /** An answer of 0 means that the node did not answer. */
     private Question status(String name, DemoNode node, String path, Object code) {
-        return new Question(
-                name + " code " + path,
-                path.equals("/failsafe") && !code.equals(0) ? NO_FAILSAFE : code.toString(),
-                () -> client.status(node, path).orElse(0).toString());
+        return new Question(name + " code " + path, code.toString(), () -> client.status(node, path)
+                .orElse(0)
+                .toString());
     }
 
     private Question document(String name, DemoNode node, String path, Object answer) {
@@ -244,10 +236,8 @@ class AsCapturedIT {
                 .replace("}, {", "}\n{")
                 .replaceAll("(?m)^\\[(?=\\{)|(?<=})]$", "")
                 .replace("\n  ", "; ");
-        String rows = Shapes.table(text, names)
-                .lines()
-                .filter(line -> LATER.stream().noneMatch(key -> line.startsWith(key + ":")))
-                .collect(Collectors.joining("\n"));
+        String rows = Shapes.table(text, names).lines().collect(Collectors.joining("\n"));
+
         return rows + "\nexit code " + ran.exit() + " " + Shapes.text(ran.stderr(), names);
     }
 
@@ -274,7 +264,6 @@ class AsCapturedIT {
         if (value instanceof Map<?, ?> map) {
             Map<String, Object> shaped = new TreeMap<>();
             map.forEach((name, item) -> shaped.put(name.toString(), shape(name.toString(), item, names)));
-            shaped.keySet().removeAll(LATER);
             return shaped;
         }
         if (value instanceof List<?> list) {

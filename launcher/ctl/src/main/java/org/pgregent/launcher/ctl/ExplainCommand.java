@@ -71,7 +71,7 @@ final class ExplainCommand extends CtlCommand {
         }
         terminal()
                 .say(answer.get("name") + ": " + answer.get("role") + ", " + answer.get("state")
-                        + (Boolean.TRUE.equals(answer.get("leads")) ? ", holds the leader key" : ""));
+                        + (Boolean.TRUE.equals(answer.get("leads")) ? byWhat(answer) : ""));
         if (answer.get("decision") instanceof Map<?, ?> decision) {
             terminal().say("  " + decision.get("action") + ", because " + decision.get("because"));
             terminal().say("  decided at " + decision.get("at") + " by the rule " + decision.get("rule"));
@@ -129,5 +129,11 @@ final class ExplainCommand extends CtlCommand {
         } catch (IOException e) {
             throw new CtlException(url + " does not answer: " + Reasons.of(e));
         }
+    }
+
+    private static String byWhat(Map<String, Object> answer) {
+        return answer.get("failsafe") instanceof Map<?, ?> failsafe && failsafe.containsKey("remaining_seconds")
+                ? ", leads in failsafe mode"
+                : ", holds the leader key";
     }
 }

@@ -1,0 +1,48 @@
+package org.pgregent.core.model;
+
+import java.util.Collections;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+
+/**
+ * The key {@code failsafe}: the members that a primary asks when it cannot reach the store. Only they may become the next leader.
+ *
+ * @param apiUrls by member name; empty if the key holds no JSON object
+ */
+public record FailsafeMap(SortedMap<String, String> apiUrls) {
+
+    public static final FailsafeMap EMPTY = new FailsafeMap(new TreeMap<>());
+
+    public FailsafeMap {
+        apiUrls = Collections.unmodifiableSortedMap(new TreeMap<>(apiUrls));
+    }
+
+    public static FailsafeMap of(Map<String, ?> fields) {
+        SortedMap<String, String> urls = new TreeMap<>();
+        fields.forEach((name, url) -> urls.put(name, String.valueOf(url)));
+        return new FailsafeMap(urls);
+    }
+
+    public boolean names(NodeName name) {
+        return apiUrls.containsKey(name.value());
+    }
+
+    /** An empty map keeps no node from leading. */
+    public boolean admits(NodeName name) {
+        return apiUrls.isEmpty() || names(name);
+    }
+
+    /** The members of both maps; the addresses in {@code newer} win. */
+    public FailsafeMap plus(FailsafeMap newer) {
+        SortedMap<String, String> urls = new TreeMap<>(apiUrls);
+        urls.putAll(newer.apiUrls);
+        return new FailsafeMap(urls);
+    }
+
+    public FailsafeMap without(NodeName name) {
+        SortedMap<String, String> urls = new TreeMap<>(apiUrls);
+        urls.remove(name.value());
+        return new FailsafeMap(urls);
+    }
+}

@@ -1,0 +1,88 @@
+package org.pgregent.core.rules;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.race.Race;
+
+/** Failsafe mode on a replica: it does not lead, by race or by order, while a primary may be writing without the leader key. */
+final class FailsafeMember {
+
+    private static final Duration SOON = Duration.ofSeconds(1);
+
+    private FailsafeMember() {}
+
+    static Optional<Decision> standBack(Situation s) {
+        Optional<String> reason = reason(s);
+        if (reason.isEmpty()
+                || s.anotherLeads()
+                || !s.postgres().isReplica()
+                || s.node().promotionAsked()) {
+            return Optional.empty();
+        }
+        if (s.iLead()) {
+            return s.then(new Action.ReleaseLeadership(Optional.empty()), "released the leader key: " + reason.get());
+        }
+        String why = "not racing for leadership: " + reason.get();
+        return askThePrimary(s, why).or(() -> moveSlots(s, why)).or(() -> s.waitBecause(why, SOON));
+    }
+
+    private static Optional<String> reason(Situation s) {
+        if (s.failsafe().bars(s.me(), s.cluster(), s.settings())) {
+            return Optional.of("this node is not in the failsafe key");
+        }
+        return s.node().failsafe().acceptances().stream().findFirst().map(a -> a.primary() + " leads in failsafe mode");
+    }
+
+    /** An acceptance ends early if that node answers that it is no primary any more, as in a switchover right after an outage. */
+    private static Optional<Decision> askThePrimary(Situation s, String why) {
+        List<NodeName> others = Race.others(s);
+        boolean isMember = s.node().failsafe().acceptances().stream().anyMatch(a -> others.contains(a.primary()));
+        boolean asked = s.node().peers().pending()
+                || s.node()
+                        .peers()
+                        .askedNanos()
+                        .map(at -> s.now().since(at).compareTo(SOON) < 0)
+                        .orElse(false);
+        return isMember && !asked ? s.then(new Action.AskPeers(others), why) : Optional.empty();
+    }
+
+    static Optional<Decision> slotsWithoutTheStore(Situation s) {
+        return moveSlots(s, "DCS is not accessible");
+    }
+
+    /** The key status is not written during an outage. Without the positions in the primary's requests, idle slots would keep all WAL. */
+    private static Optional<Decision> moveSlots(Situation s, String why) {
+        if (!s.postgres().isReplica()
+                || !s.settings().useSlots()
+                || s.node().failsafe().acceptances().size() != 1) {
+            return Optional.empty();
+        }
+        Map<String, Lsn> told = s.node().failsafe().acceptances().get(0).slots();
+        Lsn replayed = s.postgres().wal().replayed().orElse(Lsn.ZERO);
+        TreeMap<String, Lsn> advance = new TreeMap<>();
+        for (PostgresView.Slot slot : s.postgres().slots()) {
+            Lsn there = told.getOrDefault(slot.name(), Lsn.ZERO);
+            Lsn target = there.isAfter(replayed) ? replayed : there;
+            boolean idle = slot.physical()
+                    && !slot.active()
+                    && !slot.lost()
+                    && !s.settings().ignoresSlot(slot);
+            if (idle && slot.restartLsn().filter(target::isAfter).isPresent()) {
+                advance.put(slot.name(), target);
+            }
+        }
+        return advance.isEmpty()
+                ? Optional.empty()
+                : s.thenSleep(new Action.SyncSlots(new SlotPlan(List.of(), List.of(), advance)), why, s.memory());
+    }
+}

@@ -1,0 +1,99 @@
+package org.pgregent.core.sim;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.BiFunction;
+import java.util.function.Consumer;
+import org.pgregent.core.agent.AgentTrials;
+import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.port.Failsafe;
+import org.pgregent.core.rules.RuleBook;
+
+/** Mistakes in failsafe mode. {@link FailsafeTest} shows each in a situation that is made for it. */
+final class FailsafeMutants {
+
+    static final Mutant SILENCE = answers(
+            "silence-counts-as-accepted",
+            "a member that does not answer counts as bound",
+            (accepted, name) -> Optional.of(accepted.getOrDefault(name, Duration.ofDays(1))));
+
+    static final Mutant OWN_TTL = answers(
+            "counts-with-its-own-ttl",
+            "the primary takes each member to be bound for the primary's ttl",
+            (accepted, name) -> Optional.ofNullable(accepted.get(name)).map(any -> Duration.ofDays(1)));
+
+    static final Mutant UNBOUND = Mutant.agent(
+            "accepts-and-races",
+            Invariant.ACCEPTANCE_BINDS,
+            "a member answers Accepted and does not remember it",
+            (local, ports) -> new RealAgent(local, ports) {
+                @Override
+                public Optional<Duration> accept(Failsafe.Call call) {
+                    return Optional.of(Duration.ofSeconds(30));
+                }
+            });
+
+    static final Mutant FORGETS = Mutant.ports(
+            "acceptance-not-on-disk",
+            Invariant.ACCEPTANCE_BINDS,
+            "a restarted agent has forgotten what it accepted",
+            (node, ports) -> {
+                node.cluster().failsafe().notes.remove(node.name());
+                return ports;
+            });
+
+    static final Mutant OUTSIDER = Mutant.agent(
+            "outsider-races",
+            Invariant.ONE_PRIMARY,
+            "a node that is not in the failsafe key races",
+            (local, ports) -> new RealAgent(AgentTrials.withRules(
+                    local,
+                    ports,
+                    RuleBook.RULES.stream()
+                            .filter(rule -> !rule.sentence().contains("is not in the failsafe key"))
+                            .toList())));
+
+    static final Map<String, Integer> FIRST_SEEDS = Map.of(SILENCE.name(), 2_000_008, UNBOUND.name(), 2_000_003);
+
+    private FailsafeMutants() {}
+
+    /** Those that drawn faults find, too. */
+    static List<Mutant> all() {
+        return List.of(SILENCE, UNBOUND);
+    }
+
+    private static Mutant answers(
+            String name, String mistake, BiFunction<Map<String, Duration>, String, Optional<Duration>> change) {
+        return Mutant.ports(
+                name,
+                Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
+                mistake,
+                (node, p) -> Wrappers.with(p, new Failsafe() {
+                    @Override
+                    public void ask(
+                            FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+                        p.failsafe().ask(members, call, timeout, accepted -> {
+                            Map<String, Duration> told = new TreeMap<>();
+                            members.apiUrls().keySet().forEach(m -> change.apply(accepted, m)
+                                    .ifPresent(time -> told.put(m, time)));
+                            done.accept(told);
+                        });
+                    }
+
+                    @Override
+                    public Map<NodeName, Duration> noted() {
+                        return p.failsafe().noted();
+                    }
+
+                    @Override
+                    public void note(Map<NodeName, Duration> accepted) throws IOException {
+                        p.failsafe().note(accepted);
+                    }
+                }));
+    }
+}

@@ -1,0 +1,120 @@
+package org.pgregent.launcher.rest;
+
+import java.io.IOException;
+import java.net.http.HttpResponse;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Settings;
+import org.pgregent.core.port.Failsafe;
+import org.pgregent.pg.process.AtomicFiles;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Sends {@code POST /failsafe} to the members, and keeps this node's own acceptances in a file. */
+public final class HttpFailsafe implements Failsafe {
+
+    private static final Logger LOG = LoggerFactory.getLogger(HttpFailsafe.class);
+
+    private final HttpPeers peers;
+    private final Path file;
+    private final Map<NodeName, Duration> former;
+    private volatile Optional<String> credentials;
+
+    /**
+     * @param credentials {@code user:password} for the members
+     * @throws IOException if the file is there and cannot be read: this node may be bound
+     */
+    public HttpFailsafe(HttpPeers peers, Optional<String> credentials, Path file) throws IOException {
+        this.peers = peers;
+        this.credentials = credentials;
+        this.file = file;
+        this.former = Files.exists(file) ? read(file) : Map.of();
+    }
+
+    private static Map<NodeName, Duration> read(Path file) throws IOException {
+        Map<NodeName, Duration> noted = new TreeMap<>();
+        try {
+            RestJson.object(Files.readString(file))
+                    .orElseThrow(() -> new IllegalArgumentException("no JSON object"))
+                    .forEach((name, millis) ->
+                            noted.put(new NodeName(name), Duration.ofMillis(Long.parseLong(String.valueOf(millis)))));
+        } catch (IllegalArgumentException e) {
+            throw new IOException(file + " is damaged: wait for one ttl, delete it, and start again", e);
+        }
+        return noted;
+    }
+
+    /** From the next request on. */
+    public void reconfigure(Optional<String> newCredentials) {
+        credentials = newCredentials;
+    }
+
+    @Override
+    public Map<NodeName, Duration> noted() {
+        return former;
+    }
+
+    @Override
+    public void note(Map<NodeName, Duration> accepted) throws IOException {
+        if (accepted.isEmpty()) {
+            Files.deleteIfExists(file);
+            return;
+        }
+        Map<String, Long> millis = new TreeMap<>();
+        accepted.forEach((name, time) -> millis.put(name.value(), time.toMillis()));
+        AtomicFiles.write(file, RestJson.write(millis), AtomicFiles.PRIVATE_FILE);
+    }
+
+    @Override
+    public void ask(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+        String body = body(call);
+        Map<String, Duration> accepted = new ConcurrentHashMap<>();
+        CompletableFuture<?>[] answers = members.apiUrls().entrySet().stream()
+                .map(m -> askOne(m.getKey(), m.getValue(), body, timeout)
+                        .thenAccept(binds -> binds.ifPresent(time -> accepted.put(m.getKey(), time))))
+                .toArray(CompletableFuture<?>[]::new);
+        CompletableFuture.allOf(answers).thenRun(() -> done.accept(Map.copyOf(accepted)));
+    }
+
+    /** Never fails. */
+    private CompletableFuture<Optional<Duration>> askOne(String name, String apiUrl, String body, Duration timeout) {
+        String url = apiUrl.replaceFirst("(/patroni)?/?$", "/failsafe");
+        return peers.post(url, body, credentials, timeout)
+                .exceptionallyCompose(first -> peers.post(url, body, credentials, timeout))
+                .thenApply(response -> {
+                    LOG.info("Got response from {} {}: {}", name, apiUrl, response.body());
+                    return binds(response);
+                })
+                .exceptionally(failure -> {
+                    LOG.warn("Request failed to {}: POST {} ({})", name, url, HttpPeers.reason(failure));
+                    return Optional.empty();
+                });
+    }
+
+    /** Patroni does not say which ttl it has, so its least one is assumed. */
+    private static Optional<Duration> binds(HttpResponse<String> response) {
+        if (response.statusCode() != 200 || !response.body().equals(FailsafeApi.ACCEPTED)) {
+            return Optional.empty();
+        }
+        long seconds = response.headers()
+                .firstValueAsLong(FailsafeApi.BINDS)
+                .orElse(Settings.CONTRACT_SHORTEST_TTL.toSeconds());
+        return seconds > 0 ? Optional.of(Duration.ofSeconds(seconds)) : Optional.empty();
+    }
+
+    private static String body(Call call) {
+        Map<String, Long> slots = new TreeMap<>();
+        call.slots().forEach((slot, lsn) -> slots.put(slot, lsn.bytes()));
+        return RestJson.write(Map.of(
+                "name", call.name().value(), "conn_url", call.connUrl(), "api_url", call.apiUrl(), "slots", slots));
+    }
+}
