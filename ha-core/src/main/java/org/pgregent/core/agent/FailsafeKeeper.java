@@ -85,8 +85,9 @@ final class FailsafeKeeper {
         return own.filter(time -> time.compareTo(leftOfPass) > 0).orElse(leftOfPass);
     }
 
+    /** By the clock now: the action and the write of the member key may have taken long since the decision. */
     Duration sleep(Duration wanted) {
-        return memory.outage().isPresent() ? share(4, wanted).orElse(wanted) : wanted;
+        return share(memory.outage().isPresent() ? 4 : 2, wanted).orElse(wanted);
     }
 
     private Optional<Duration> share(int parts, Duration most) {

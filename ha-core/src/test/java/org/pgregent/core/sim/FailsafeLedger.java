@@ -36,6 +36,10 @@ final class FailsafeLedger {
     }
 
     void accepted(SimNode member, SimNode primary, Duration time) {
+        if (primary.postgres().acceptsWrites()) {
+            // Like a renewal of the lease: a failover may take one ttl from here.
+            cluster.liveness().disturbed();
+        }
         cluster.trace().add(member.name(), "accepts " + primary.name() + " for " + time.toSeconds() + " s");
         boundUntil.merge(
                 new Pair(member.name(), primary.name()), cluster.scheduler().now() + time.toNanos(), Math::max);

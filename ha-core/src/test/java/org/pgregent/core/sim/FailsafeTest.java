@@ -156,6 +156,12 @@ class FailsafeTest {
         });
     }
 
+    /** With a ttl of 4 s, a slow write of the member key and a full sleep after it left no time for a round. */
+    @Test
+    void aSlowPassShortensTheSleepAfterIt() {
+        assertThat(SimulationTest.of(2_000_461).run().violation()).isEmpty();
+    }
+
     private void leadWithoutTheKey() {
         cut(leader, cluster.network().store(), 1000);
         run(45);
