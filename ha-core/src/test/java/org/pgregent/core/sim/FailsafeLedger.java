@@ -19,6 +19,9 @@ final class FailsafeLedger {
     private final SimCluster cluster;
     private final Map<Pair, Long> boundUntil = new HashMap<>();
 
+    /** The nodes that were outside a key that the store lost, each with the number of leaders until then. */
+    private final Map<SimNode, Integer> outsideALostKey = new HashMap<>();
+
     FailsafeLedger(SimCluster cluster) {
         this.cluster = cluster;
     }
@@ -68,7 +71,12 @@ final class FailsafeLedger {
     /** Every other node is bound to this primary, or may not lead by the key as it is in the store now. */
     boolean allAccepted(SimNode primary) {
         return cluster.setup().failsafeMode()
-                && cluster.nodes().stream().allMatch(n -> n == primary || isBound(n, primary) || isOutside(n));
+                && cluster.nodes().stream()
+                        .allMatch(n -> n == primary
+                                || isBound(n, primary)
+                                || isOutside(n)
+                                || outsideALostKey.getOrDefault(n, -1)
+                                        == cluster.ledger().leaderCount());
     }
 
     void becamePrimary(SimNode node) {
@@ -78,5 +86,15 @@ final class FailsafeLedger {
                 .ifPresent(primary -> cluster.violated(
                         Invariant.ACCEPTANCE_BINDS,
                         node.name() + " became primary while its acceptance of " + primary.name() + " counts"));
+    }
+
+    /**
+     * A primary without the store cannot know that the key is lost, and goes on by it (docs/failsafe.md). That is excused only until a node
+     * takes the leader key.
+     */
+    void beforeTheStoreIsWiped() {
+        cluster.nodes().stream()
+                .filter(this::isOutside)
+                .forEach(node -> outsideALostKey.put(node, cluster.ledger().leaderCount()));
     }
 }

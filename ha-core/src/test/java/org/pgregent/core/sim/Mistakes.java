@@ -63,6 +63,7 @@ final class Mistakes {
         if (cluster.ledger().hadLeader() && dataIsThere && !cluster.operator().isPaused()) {
             cluster.trace().add("store", "FAULT all its data is gone");
             rob();
+            cluster.failsafe().beforeTheStoreIsWiped();
             cluster.store().wipe();
             cluster.ledger().storeWiped();
             wipedAt = cluster.scheduler().now();
