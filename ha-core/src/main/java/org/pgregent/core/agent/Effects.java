@@ -48,6 +48,7 @@ final class Effects {
     private final Deadman deadman;
     private final LeaseKeeper lease;
     private final PeerKeeper peers;
+    private final FailsafeKeeper failsafe;
     private final PostgresWork work;
     private final OrderBoard orders;
     private Optional<String> claim = Optional.empty();
@@ -61,6 +62,7 @@ final class Effects {
             Deadman deadman,
             LeaseKeeper lease,
             PeerKeeper peers,
+            FailsafeKeeper failsafe,
             PostgresWork work,
             OrderBoard orders) {
         this.local = local;
@@ -69,6 +71,7 @@ final class Effects {
         this.deadman = deadman;
         this.lease = lease;
         this.peers = peers;
+        this.failsafe = failsafe;
         this.work = work;
         this.orders = orders;
     }
@@ -122,9 +125,7 @@ final class Effects {
             return writeStatus(layout.renderStatus(record.next(), status(c)), record.seenStatusVersion(), c);
         } else if (action instanceof Action.WriteSync write) {
             return writeAsLeader(layout.sync(), layout.renderObject(write.sync().fields()), write.seenVersion(), c);
-        } else if (action instanceof Action.DeleteSync delete) {
-            Expect seen = Expect.at(new Version(delete.seenVersion()));
-            return mayStillWriteForTheLeader() && written("sync", dcs.delete(layout.sync(), seen, c.budget().next()));
+        } else if (action instanceof Action.DeleteSync delete) { return deleteAsLeader(layout.sync(), delete.seenVersion(), c);
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
             return writeFailover(FailoverRequest.NONE, clear.seenVersion(), c);
@@ -166,6 +167,13 @@ final class Effects {
             return disarmed;
         } else if (action instanceof Action.AskPeers ask) {
             return askPeers(ask, c);
+        } else if (action instanceof Action.AskFailsafe ask) {
+            failsafe.ask(ask);
+            return true;
+        } else if (action instanceof Action.WriteFailsafe write) {
+            return writeAsLeader(layout.failsafe(), layout.renderFailsafe(write.map()), write.seenVersion(), c);
+        } else if (action instanceof Action.DeleteFailsafe delete) {
+            return deleteAsLeader(layout.failsafe(), delete.seenVersion(), c);
         } else if (action instanceof Action.CancelTask) {
             work.cancel();
             return true;
@@ -179,6 +187,10 @@ final class Effects {
             ending = Optional.of(new Ending(end.exitCode(), end.message()));
             return true;
         } else if (action instanceof Action.Task task) {
+            if (task.kind().makesWritable() && !failsafe.acceptances().mayBecomePrimary()) {
+                LOG.warn("not becoming writable: this node has accepted another primary in failsafe mode");
+                return false;
+            }
             work.start(task, c.settings(), c.cluster(), this::acknowledged);
             if (task instanceof Action.Reinitialize copy) {
                 orders.answer(copy.order(), new OrderBoard.Answer(true, "reinitialize started"));
@@ -236,7 +248,17 @@ final class Effects {
 
     /** Tells the guard the deadline of the lease as last renewed. True once it has acknowledged. */
     boolean armGuard() {
-        WriteRight right = lease.view().writeRight();
+        return armGuard(lease.view().writeRight().or(failsafe.right()));
+    }
+
+    /** Tells the guard the deadline of the last failsafe round, if that is later than the one it has. */
+    void extendGuard(GuardView seen) {
+        if (seen.alive() && seen.endsBefore(failsafe.right())) {
+            armGuard(failsafe.right());
+        }
+    }
+
+    private boolean armGuard(WriteRight right) {
         if (!right.exists()) {
             return false;
         }
@@ -314,6 +336,10 @@ final class Effects {
 
     private boolean writeFailover(FailoverRequest request, String seenVersion, Context c) throws DcsException {
         return writeAsLeader(layout.failover(), layout.renderFailover(request), Optional.of(seenVersion), c);
+    }
+
+    private boolean deleteAsLeader(String key, String seenVersion, Context c) throws DcsException {
+        return mayStillWriteForTheLeader() && written(key, dcs.delete(key, Expect.at(new Version(seenVersion)), c.budget().next()));
     }
 
     private boolean deleteLeader(Context c) throws DcsException {

@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;

@@ -43,7 +43,9 @@ public final class Standbys {
                 .isPresent();
         // After a start or a promotion the voters need a moment to connect. Without them commits would not wait.
         boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
-        return !sync.isLeader(member.name())
+        // A node outside of the failsafe key may not lead, so it enters that key first.
+        boolean admitted = sync.isVoter(member.name()) || s.cluster().failsafeAdmits(member.name()) && s.failsafe().key().triedNanos().isEmpty();
+        return !sync.isLeader(member.name()) && admitted
                 && member.isRunning()
                 && !member.tags().noSync()
                 && !cascaded

@@ -139,6 +139,7 @@ void lossAccepted() { losses.forget(); }
 
     void becamePrimary(SimNode node, String how) {
         cluster.orders().becamePrimary(node);
+        cluster.failsafe().becamePrimary(node);
         PgServer pg = node.postgres();
         if (settled && cluster.setup().isQuiet()) {
             cluster.violated(Invariant.QUIET, node.name() + " became primary although nothing had happened");
@@ -310,7 +311,7 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
                         timelineRecorded, Long.parseLong(text.substring(last + 1, text.indexOf(',', last))) + 1);
             }
         }
-        if (write.key().equals("sync")) { cluster.promise().written(write.value()); } if (write.key().equals("failover")) {
+        if (write.key().equals("sync")) { cluster.promise().written(write.value()); } if (write.key().equals("sync") || write.key().equals("failsafe")) { cluster.promise().checkFailsafeKey(); } if (write.key().equals("failover")) {
             cluster.orders().changed();
         }
         if (write.key().equals("leader")) {
@@ -364,6 +365,7 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
                     pg.isReplica()
                             && !pg.isSilent()
                             && !pg.isUnreadable()
+                            && !cluster.failsafe().isOutside(node)
                             && node.agentAnswers()
                             && cluster.store().member(node.name()).isPresent()));
         }

@@ -111,7 +111,9 @@ final class Operator {
         return written;
     }
 
-    boolean laterMode(boolean on) {
+    void failsafeMode(boolean on) { if (edit(all -> all.put("failsafe_mode", on))) { cluster.trace().add("person", "failsafe_mode: " + on); } }
+
+boolean laterMode(boolean on) {
         boolean written = edit(all -> {
             ObjectNode slots = (ObjectNode) all.get("slots");
             slots.remove("changes");

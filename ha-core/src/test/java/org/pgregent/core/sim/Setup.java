@@ -204,7 +204,10 @@ default -> {
         return isSynchronous(seed);
     }
 
-    /** In seconds. */
+    /** Seeds from 2,000,000 to 3,999,999 run with {@code failsafe_mode}. */
+boolean failsafeMode() { return (seed / 1_000_000 & 2) != 0; }
+
+/** In seconds. */
 int stopTimeout() { return seed % 11 < 2 ? 15 : 0; }
 
 boolean isStrict() {
@@ -240,6 +243,9 @@ boolean isStrict() {
         all.put("primary_start_timeout", 90);
         all.put("maximum_lag_on_failover", 1_048_576);
         all.put("check_timeline", true);
+        if (failsafeMode()) {
+            all.put("failsafe_mode", true);
+        }
         all.put("primary_race_backoff", (int) raceBackoff().toSeconds());
         all.put("slots", Map.of("barman", Map.of("type", "physical")));
         all.put("postgresql", postgresql);

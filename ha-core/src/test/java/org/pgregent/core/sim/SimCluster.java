@@ -22,6 +22,7 @@ final class SimCluster {
     private final SimNetwork network;
     private final SimStore store;
     private final Replication replication = new Replication(this);
+    private final FailsafeLedger failsafe = new FailsafeLedger(this);
     private final Ledger ledger;
 private final SyncPromise promise;
     private final Faults faults;
@@ -97,6 +98,10 @@ private final SyncPromise promise;
 
     Ledger ledger() {
         return ledger;
+    }
+
+    FailsafeLedger failsafe() {
+        return failsafe;
     }
 
     SyncPromise promise() { return promise; }

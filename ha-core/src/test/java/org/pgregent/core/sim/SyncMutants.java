@@ -62,6 +62,10 @@ final class SyncMutants {
                         return real.put(key, value, key.endsWith("/sync") ? Expect.anything() : expect, lease, timeout);
                     }
                 })),
+                first("map", Invariant.SYNC_ELECTS, "an absent voter leaves the failsafe key before the key sync", s -> s.cluster().failsafe()
+                        .filter(key -> isPrimary(s))
+                        .flatMap(key -> key.value().apiUrls().keySet().stream().map(NodeName::new).filter(name -> s.cluster().member(name).isEmpty()).findFirst()
+                                .flatMap(absent -> s.then(new Action.WriteFailsafe(key.value().without(absent), Optional.of(key.version())), "a mutant writes")))),
                 seeing("settle", Invariant.SYNC_COVERS, "a write of the key sync without an answer counts as failed", s -> with(s, "memory.sync.openVersion", Optional.of("none"))),
                 seeing("one-name", Invariant.SYNC_COVERS, "a foreign connection with a member's name is overlooked",
                         s -> with(s, "node.postgres.sync.senders", s.postgres().sync().senders().stream().filter(sender -> sender.slot().isPresent()).toList())));

@@ -101,6 +101,13 @@ final class SyncPromise {
         }
     }
 
+    /** After a write of one of the two keys. */
+    void checkFailsafeKey() {
+        cluster.store().text(SimCluster.BASE + "/failsafe").ifPresent(map -> key.stream().flatMap(now -> now.voters().stream())
+                .filter(voter -> !map.contains('"' + voter.name() + '"'))
+                .forEach(voter -> cluster.violated(Invariant.SYNC_ELECTS, "the voter " + voter.name() + " may not lead, by the failsafe key " + map)));
+    }
+
     void check() {
         if (promised.isEmpty() || cluster.scheduler().now() <= excusedUntil) {
             return;

@@ -58,8 +58,7 @@ final class DynamicKeys {
                 flag("synchronous_mode_strict", "without a synchronous standby commits wait, instead of being on the primary alone").or(false),
                 whole("synchronous_node_count", 0, any, "how many standbys must confirm each commit").or(1),
                 flag("failsafe_mode", "stay primary without the store while all members answer")
-                        .or(false)
-                        .later(),
+                        .or(false),
                 flag("pause", "maintenance: look, but do not touch"),
                 text("member_slots_ttl", "how long the slot of an absent member is kept")
                         .or(CORE_DEFAULTS.memberSlotsTtl().toMinutes() + "min"),

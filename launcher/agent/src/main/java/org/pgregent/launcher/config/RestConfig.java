@@ -16,6 +16,7 @@ import org.pgregent.launcher.security.Ciphers;
  * @param tls empty for plain HTTP
  * @param outgoing what this node shows to other members
  * @param threads of the server
+ * @param outgoingLogin {@code user:password} that this node sends with {@code POST /failsafe}
  */
 public record RestConfig(
         Address listen,
@@ -25,7 +26,8 @@ public record RestConfig(
         Headers headers,
         TlsFiles outgoing,
         int threads,
-        int backlog) {
+        int backlog,
+        Optional<String> outgoingLogin) {
 
     /**
      * Who may make requests that change something.
@@ -109,11 +111,13 @@ public record RestConfig(
                     "names no host, and connect_address is missing",
                     "set " + section.at("connect_address") + " to the host:port other members reach this node at");
         }
+        Optional<String> login = credentials(section.section("authentication"));
+        Section ctlLogin = ctl.section("authentication");
         return new RestConfig(
                 listen,
                 connect,
                 new Rights(
-                        credentials(section.section("authentication")),
+                        login,
                         section.flag("allow_unauthenticated"),
                         section.lines("allowlist"),
                         section.flag("allowlist_include_members")),
@@ -124,7 +128,10 @@ public record RestConfig(
                         choice(ServerTokens.class, section, "server_tokens")),
                 files(ctl, Optional.empty()),
                 (int) section.wholeOrDefault("thread_pool_size"),
-                (int) section.wholeOrDefault("request_queue_size"));
+                (int) section.wholeOrDefault("request_queue_size"),
+                ctlLogin.text("username")
+                        .flatMap(user -> ctlLogin.text("password").map(password -> user + ":" + password))
+                        .or(() -> login));
     }
 
     private static Optional<String> credentials(Section login) {

@@ -108,6 +108,9 @@ private static boolean isReplica(Map<String, String> query, NodeStatus node) {
         boolean streams = node.isRunning() && node.postgres().isStreaming();
         boolean leaderKnown =
                 node.storeFresh() || node.postgres().wal().latestEnd().isPresent();
+        if (streams && !leaderKnown && node.failsafe().active()) {
+            return OK;
+        }
         if (!streams || !leaderKnown) {
             return UNAVAILABLE;
         }

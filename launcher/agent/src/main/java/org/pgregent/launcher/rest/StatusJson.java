@@ -51,6 +51,9 @@ if (node.unguarded() || node.sync().abstains()) {
             // Patroni neither waits for such a node in a race, nor counts its vote.
             json.put("watchdog_failed", true);
         }
+        if (node.failsafe().active()) {
+            json.put("failsafe_mode_is_active", true);
+        }
         json.put("dcs_last_seen", node.storeSeen());
         if (!node.publishedTags().isEmpty()) {
             json.put("tags", node.publishedTags());

@@ -98,7 +98,10 @@ class HealthRulesTest {
                 p.storeSeen(),
                 p.optime(),
                 p.maximumLag(),
-                true,false,SyncStatus.NONE,Optional.empty());
+                true,
+                false,
+                Optional.empty(),
+                SyncStatus.NONE, FailsafeStatus.OFF);
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
                 .allSatisfy(path -> assertThat(answer(path, unlocked)).isEqualTo(503));

@@ -84,7 +84,10 @@ class StatusJsonTest {
                 0,
                 Lsn.ZERO,
                 1_048_576,
-                true,false,SyncStatus.NONE,Optional.empty());
+                true,
+                false,
+                Optional.empty(),
+                SyncStatus.NONE, FailsafeStatus.OFF);
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(RestJson.write(StatusJson.of(stopped)))
@@ -136,6 +139,8 @@ class StatusJsonTest {
                 p.optime(),
                 p.maximumLag(),
                 p.alive(),
-                unguarded,p.sync(),planned);
+                unguarded,
+                planned,
+                SyncStatus.NONE, FailsafeStatus.OFF);
     }
 }

@@ -48,7 +48,10 @@ public final class Statuses {
                 1795231699,
                 POSITION,
                 1_048_576,
-                true,false,SyncStatus.NONE,Optional.empty());
+                true,
+                false,
+                Optional.empty(),
+                SyncStatus.NONE, FailsafeStatus.OFF);
     }
 
     static NodeStatus replica() {
@@ -79,7 +82,10 @@ public final class Statuses {
                 1795231699,
                 POSITION,
                 1_048_576,
-                true,false,SyncStatus.NONE,Optional.empty());
+                true,
+                false,
+                Optional.empty(),
+                SyncStatus.NONE, FailsafeStatus.OFF);
     }
 
     static Replica row(String name) {
