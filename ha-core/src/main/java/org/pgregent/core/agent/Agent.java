@@ -46,9 +46,6 @@ public final class Agent implements AutoCloseable {
     /** Marks lines that repeat with each pass; the log may leave them out if nothing changed. */
     private static final Marker HEARTBEAT = MarkerFactory.getMarker("heartbeat");
 
-    /** What a person has to mend in the configuration; no fault of this program. */
-    private static final Marker CONFIGURATION = MarkerFactory.getMarker("configuration");
-
     /** An effect that failed is not tried again at once, but soon enough for an election. */
     private static final Duration RETRY_FIRST = Duration.ofMillis(100);
 
@@ -62,13 +59,13 @@ public final class Agent implements AutoCloseable {
     private final Ports ports;
     private final Decider decider;
     private final StatusBoard board = new StatusBoard();
-    private final OrderBoard orders;
+    private final ConfigWarnings warnings = new ConfigWarnings(); private final OrderBoard orders;
     private final ClusterReader clusterReader;
     private final NodeReader nodeReader;
     private final MemberWriter memberWriter;
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
-    private final Effects effects;
+    private final GuardKeeper guard; private final Effects effects;
     private final ClusterNote note;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
@@ -81,8 +78,7 @@ public final class Agent implements AutoCloseable {
     private CallbackState told = CallbackState.NOTHING;
     private boolean lastSeenWritable;
     private Duration retryPause = RETRY_FIRST;
-    private List<String> warned = List.of();
-    private Optional<DynamicConfig> refused = Optional.empty();
+    
 
     public Agent(LocalNode local, Ports ports) {
         this(local, ports, RuleBook.RULES, LastMomentCheck::rightAndGuard);
@@ -106,7 +102,7 @@ public final class Agent implements AutoCloseable {
         this.note = new ClusterNote(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
                 () -> this.local, ports.postgres(), ports.deadman(), lease, tasks, peers, failsafe, work, orders, note);
-        this.effects = new Effects(local, ports.dcs(), layout, ports.deadman(), lease, peers, failsafe, work, orders);
+        this.guard = new GuardKeeper(ports.deadman(), lease, failsafe); this.effects = new Effects(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, orders);
         this.config = new DynamicConfig(
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
         this.settings = settingsOf(config, local);
@@ -175,8 +171,7 @@ public final class Agent implements AutoCloseable {
         boolean renewed = memory.leader().letsLeaseEnd()
                 ? lease.letEnd(budget.next())
                 : lease.renewIfDue(settings, leading || lastSeenWritable, budget.next());
-        if (renewed && leading && ports.deadman().observe().isArmed()) {
-            effects.armGuard();
+        if (renewed && leading && guard.isArmed()) { guard.arm();
         }
         ClusterView cluster = clusterReader.read(budget.next());
         readSettings(cluster);
@@ -196,7 +191,7 @@ public final class Agent implements AutoCloseable {
         StatusBoard.Pass pass =
                 new StatusBoard.Pass(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
         failsafe.decided(pass);
-        effects.extendGuard(node.guard());
+        guard.extend(node.guard());
         boolean changed = board.show(pass);
         log(decision, cluster, changed);
         memory = decision.memory();
@@ -206,8 +201,14 @@ public final class Agent implements AutoCloseable {
         if (effects.ending().isPresent()) {
             end();
         }
-        return failsafe.sleep(done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision));
-    }
+        Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
+return failsafe.sleep(untilTheStop(sleep, decision, now)); }
+
+/** The action and the write of the member key may have taken long since the decision, and the time to stop is nearer by that. */
+private Duration untilTheStop(Duration sleep, Decision decision, Now decided) {
+boolean writes = lastSeenWritable || decision.action() instanceof Action.Task task && task.kind().makesWritable();
+Duration left = lease.left().plusMillis(20);
+return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) && left.compareTo(sleep) < 0 ? left : sleep; }
 
     private void tellUsers(ClusterView cluster, NodeView node) {
         CallbackState.Next next = told.after(cluster, node, settings.paused());
@@ -245,57 +246,16 @@ public final class Agent implements AutoCloseable {
         localChanged = false;
         if (given
                 && !cluster.config().get().value().equals(config)
-                && isUsable(cluster.config().get().value())) {
+                && warnings.isUsable(cluster.config().get().value())) {
             config = cluster.config().get().value();
             again = true;
         }
         if (again) {
             settings = settingsOf(config, local);
         }
-        java.util.ArrayList<String> warnings = new java.util.ArrayList<>(settings.warnings());
-        lease.view().times().flatMap(this::inequality).ifPresent(warnings::add);
-        if (!warnings.equals(warned)) {
-            warnings.forEach(this::warn);
-            warned = List.copyOf(warnings);
-        }
-    }
+    warnings.tell(settings, lease.view()); }
 
-    /** A mode that this version lacks leaves the cluster without a successor for its primary: that is more than a warning. */
-    private void warn(String warning) {
-        boolean lacking =
-                !settings.unsupported().isEmpty() && warning.startsWith(String.join(", ", settings.unsupported()));
-        LOG.atLevel(lacking ? Level.ERROR : Level.WARN).addMarker(CONFIGURATION).log(warning);
-    }
-
-    private boolean isUsable(DynamicConfig offered) {
-        if (refused.equals(Optional.of(offered))) {
-            return false;
-        }
-        Optional<String> reason = Settings.refusal(offered);
-        if (reason.isPresent()) {
-            LOG.error("the cluster's new configuration is not used, the one before it stays: {}", reason.get());
-        }
-        refused = reason.map(why -> offered);
-        return reason.isEmpty();
-    }
-
-    private Optional<String> inequality(SafeTimes times) {
-        return times.allows(settings.loopWait(), settings.retryTimeout())
-                ? Optional.empty()
-                : Optional.of(
-                        ("loop_wait %d s + retry_timeout %d s + %.1f s to stop PostgreSQL do not fit into the lease of"
-                                        + " %.1f s; sleeping %.1f s at most. Raise ttl or lower one of the others.")
-                                .formatted(
-                                        settings.loopWait().toSeconds(),
-                                        settings.retryTimeout().toSeconds(),
-                                        times.stopMargin().toMillis() / 1000.0,
-                                        times.safeTtl().toMillis() / 1000.0,
-                                        times.longestSleep(settings.loopWait(), settings.retryTimeout())
-                                                        .toMillis()
-                                                / 1000.0));
-    }
-
-    /** A changed mind at INFO, the same again at DEBUG. */
+/** A changed mind at INFO, the same again at DEBUG. */
     private void log(Decision decision, ClusterView cluster, boolean changed) {
         Level level = changed ? Level.INFO : Level.DEBUG;
         boolean idle = decision.because().startsWith("no action. ");

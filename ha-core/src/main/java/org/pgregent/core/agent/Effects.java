@@ -45,7 +45,7 @@ final class Effects {
     private final LocalNode local;
     private final Dcs dcs;
     private final ClusterLayout layout;
-    private final Deadman deadman;
+    private final GuardKeeper guard;
     private final LeaseKeeper lease;
     private final PeerKeeper peers;
     private final FailsafeKeeper failsafe;
@@ -53,13 +53,13 @@ final class Effects {
     private final OrderBoard orders;
     private Optional<String> claim = Optional.empty();
     private Optional<Ending> ending = Optional.empty();
-    private volatile GuardView acknowledged = GuardView.ABSENT;
+    
 
     Effects(
             LocalNode local,
             Dcs dcs,
             ClusterLayout layout,
-            Deadman deadman,
+            GuardKeeper guard,
             LeaseKeeper lease,
             PeerKeeper peers,
             FailsafeKeeper failsafe,
@@ -68,7 +68,7 @@ final class Effects {
         this.local = local;
         this.dcs = dcs;
         this.layout = layout;
-        this.deadman = deadman;
+        this.guard = guard;
         this.lease = lease;
         this.peers = peers;
         this.failsafe = failsafe;
@@ -82,11 +82,6 @@ final class Effects {
 
     Optional<Ending> ending() {
         return ending;
-    }
-
-    /** What the guard last acknowledged; for the last-moment check, on any thread. */
-    GuardView acknowledged() {
-        return acknowledged;
     }
 
     /** False if it could not be done now; then the next pass should not follow at once. */
@@ -153,18 +148,11 @@ final class Effects {
                             c.budget().next()));
         } else if (action instanceof Action.WriteConfig config) { return writeAsLeader(layout.config(), layout.renderObject(c.config().document()), config.seenVersion(), c);
         } else if (action instanceof Action.RestartGuard restart) {
-            boolean there = deadman.ensure(inTime(Duration.ofSeconds(2)));
-            acknowledged = deadman.observe();
-            return there
-                    && (!restart.leads()
-                            || !acknowledged.endsBefore(lease.view().writeRight())
-                            || armGuard());
+            return guard.restart(restart.leads());
         } else if (action instanceof Action.ArmGuard) {
-            return armGuard();
+            return guard.arm();
         } else if (action instanceof Action.DisarmGuard) {
-            boolean disarmed = deadman.disarm(inTime(Duration.ofSeconds(1)));
-            acknowledged = deadman.observe();
-            return disarmed;
+            return guard.disarm();
         } else if (action instanceof Action.AskPeers ask) {
             return askPeers(ask, c);
         } else if (action instanceof Action.AskFailsafe ask) {
@@ -191,7 +179,7 @@ final class Effects {
                 LOG.warn("not becoming writable: this node has accepted another primary in failsafe mode");
                 return false;
             }
-            work.start(task, c.settings(), c.cluster(), this::acknowledged);
+            work.start(task, c.settings(), c.cluster(), guard::acknowledged);
             if (task instanceof Action.Reinitialize copy) {
                 orders.answer(copy.order(), new OrderBoard.Answer(true, "reinitialize started"));
             }
@@ -213,13 +201,13 @@ final class Effects {
         if (!lease.renewedInThisPass() && !lease.renew(c.settings(), c.budget().next())) {
             LOG.warn(
                     "the lease could not be renewed: {}", lease.view().trouble().orElse("it is gone"));
-            if (keep.armGuard() && !deadman.observe().isArmed()) {
+            if (keep.armGuard() && !guard.isArmed()) {
                 // A guard that was just started knows nothing; the deadline of the last renewal still holds.
-                armGuard();
+                guard.arm();
             }
             return false;
         }
-        if (keep.armGuard() && !armGuard()) {
+        if (keep.armGuard() && !guard.arm()) {
             return false;
         }
         if (keep.status().isPresent() && mayStillWriteForTheLeader()) {
@@ -246,30 +234,6 @@ final class Effects {
         return true;
     }
 
-    /** Tells the guard the deadline of the lease as last renewed. True once it has acknowledged. */
-    boolean armGuard() {
-        return armGuard(lease.view().writeRight().or(failsafe.right()));
-    }
-
-    /** Tells the guard the deadline of the last failsafe round, if that is later than the one it has. */
-    void extendGuard(GuardView seen) {
-        if (seen.alive() && seen.endsBefore(failsafe.right())) {
-            armGuard(failsafe.right());
-        }
-    }
-
-    private boolean armGuard(WriteRight right) {
-        if (!right.exists()) {
-            return false;
-        }
-        boolean armed = deadman.arm(right.untilNanos(), right.times().killMargin(), inTime(Duration.ofSeconds(1)));
-        acknowledged = deadman.observe();
-        if (!armed) {
-            LOG.warn("the guard did not acknowledge the deadline");
-        }
-        return armed;
-    }
-
     private interface Write {
         WriteResult run() throws DcsException;
     }
@@ -286,7 +250,7 @@ final class Effects {
     private boolean acquire(Expect expect, Context c) throws DcsException {
         Optional<Lease> held = lease.lease();
         // The guard may still have the deadline of a former agent's longer lease, and this process may hang soon.
-        if (held.isEmpty() || acknowledged.outlives(lease.view().writeRight()) && !armGuard()) {
+        if (held.isEmpty() || guard.acknowledged().outlives(lease.view().writeRight()) && !guard.arm()) {
             return false;
         }
         WriteResult result = dcs.put(
@@ -419,9 +383,4 @@ final class Effects {
         return version.<Expect>map(v -> Expect.at(new Version(v))).orElse(Expect.absent());
     }
 
-    /** Talking to the guard may take this long, but never so long that a lease in hand runs out over it. */
-    private Duration inTime(Duration most) {
-        Duration left = lease.left();
-        return left.isZero() || left.compareTo(most.multipliedBy(2)) > 0 ? most : left.dividedBy(2);
-    }
 }

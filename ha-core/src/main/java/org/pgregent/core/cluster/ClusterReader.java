@@ -1,5 +1,7 @@
 package org.pgregent.core.cluster;
 
+import org.slf4j.LoggerFactory;
+import org.slf4j.Logger;
 import java.time.Duration;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.Clock;
@@ -9,10 +11,12 @@ import org.pgregent.dcs.spi.DcsException;
 /** Reads the whole cluster; a store that does not answer is a view too. Used by one thread. */
 public final class ClusterReader {
 
-    private final Dcs dcs;
+    private static final Logger LOG = LoggerFactory.getLogger(ClusterReader.class);
+
+private final Dcs dcs;
     private final ClusterLayout layout;
     private final Clock clock;
-    private ClusterView last = ClusterView.UNKNOWN;
+    private ClusterView last = ClusterView.UNKNOWN; private boolean failing;
 
     public ClusterReader(Dcs dcs, ClusterLayout layout, Clock clock) {
         this.dcs = dcs;
@@ -27,8 +31,8 @@ public final class ClusterReader {
         long before = clock.monotonicNanos();
         try {
             last = layout.parse(dcs.readAll(layout.base(), timeout), before);
-            return last;
-        } catch (DcsException e) {
+            failing = false; return last;
+        } catch (DcsException e) { if (!failing) { LOG.warn("Error communicating with DCS: {}", e.getMessage()); } failing = true;
             return last.unreachable(e.getMessage());
         }
     }

@@ -23,9 +23,6 @@ import org.pgregent.core.model.WriteRight;
 /** The five inputs of a decision, with the predicates that let rules read as sentences. */
 public record Situation(ClusterView cluster, NodeView node, Settings settings, Now now, Memory memory) {
 
-    /** A pass that only waits sleeps at least this long, or the loop would spin. */
-    private static final Duration SHORTEST_WAIT = Duration.ofMillis(20);
-
     // --- who leads -------------------------------------------------------------------------------------------------
 
     public NodeName me() {
@@ -383,43 +380,14 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return times().longestSleep(settings.loopWait(), settings.retryTimeout());
     }
 
-    /** No sleep may be so long that a lease in hand could not be renewed, or PostgreSQL not be stopped, in time. */
+    
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
-        Duration sleep = shorter(shorter(atMost, longestSleep()), whileStandbysCatchUp(next));
-        if (iLead()) {
-            long due = next.leader().lastKept().orElse(now.monotonicNanos())
-                    + longestSleep().toNanos();
-            sleep = shorter(sleep, notNegative(now.until(due)));
-        }
-        if (node.mayBeWritable() && writeRight().exists()) {
-            sleep = shorter(sleep, writeRight().leftAt(now.monotonicNanos()));
-        }
-        if (action instanceof Action.Wait) {
-            sleep = longer(sleep, SHORTEST_WAIT);
-        }
+        
         boolean kept = action instanceof Action.KeepLeadership;
         Memory last = next.leader().keptLast() == kept
                 ? next
                 : next.with(next.leader().keptLast(kept));
-        return Optional.of(new Decision(action, because, last, sleep, ""));
+        return Optional.of(new Decision(action, because, last, Pace.sleep(this, action, next, atMost), ""));
     }
 
-    /** No event tells that a standby has connected or caught up. So after each step the loop looks soon, and then less and less often. */
-    private Duration whileStandbysCatchUp(Memory next) {
-        Optional<Long> since = next.sync().primarySince().map(at -> next.sync().changedNanos()).or(next.standby()::copyRunsSince);
-        Duration most = postgres().sync().clientsHeld() ? Duration.ofMillis(500) : settings.loopWait();
-        return since.map(at -> shorter(most, now.since(at).dividedBy(2).plus(SHORTEST_WAIT))).orElseGet(this::longestSleep);
-    }
-
-    private static Duration longer(Duration a, Duration b) {
-        return a.compareTo(b) >= 0 ? a : b;
-    }
-
-    private static Duration shorter(Duration a, Duration b) {
-        return a.compareTo(b) <= 0 ? a : b;
-    }
-
-    private static Duration notNegative(Duration d) {
-        return d.isNegative() ? Duration.ZERO : d;
-    }
 }

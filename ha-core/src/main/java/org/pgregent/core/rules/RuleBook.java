@@ -93,7 +93,7 @@ public final class RuleBook {
                             .notInPause(),
                     rule(
                                     "the initialize key is missing: a node that belonged to the cluster writes it again",
-                                    Bootstrap::registerAgain)
+                                    Registration::registerAgain)
                             .notInPause()),
             chapter(
                     "The store does not answer",

@@ -25,7 +25,7 @@ import org.pgregent.launcher.plugin.StubProvider;
 
 /**
  * Compares the schema with the settings records: a key that counts as used must change a record,
- * and one that is announced for a later version must not.
+ * and one that is said to have no effect must not.
  */
 class SchemaTruthTest {
 
@@ -202,7 +202,7 @@ class SchemaTruthTest {
     void anUnusedKeyChangesNoRecord() throws Exception {
         List<Object> least = read(LEAST);
         List<String> busy = new ArrayList<>();
-        for (Key key : local().filter(key -> key.use() == Key.Use.LATER || key.use() == Key.Use.NONE)
+        for (Key key : local().filter(key ->  key.use() == Key.Use.NONE)
                 .toList()) {
             // A node with such a key refuses to create a cluster,
             // so the key has an effect although it changes no record.

@@ -22,7 +22,7 @@ public final class EffectiveConfig {
 
     private EffectiveConfig() {}
 
-    /** Without what gives way to a default, is ignored, or waits for a later version. */
+    /** Without values that give way to a default or are ignored. */
     public static Document holding(Document written, Schema schema, List<Problem> problems) {
         Document rest = written;
         for (Problem problem : problems) {
@@ -33,12 +33,7 @@ public final class EffectiveConfig {
                 rest = rest.without(List.of(problem.path().split("\\.")));
             }
         }
-        for (List<String> leaf : rest.leaves()) {
-            Optional<Key> key = schema.find(String.join(".", leaf));
-            if (key.filter(known -> known.use() == Key.Use.LATER).isPresent()) {
-                rest = rest.without(leaf);
-            }
-        }
+        
         return rest;
     }
 

@@ -58,8 +58,7 @@ public record Key(
     /** What this version makes of the key. */
     public enum Use {
         USED,
-        /** Accepted, named in a line at the start, without effect until a later version. */
-        LATER,
+        
         /** Accepted; there is nothing here for it to act on. */
         NONE,
         /** Going on without what it asks for would be dangerous. */
@@ -170,10 +169,7 @@ public record Key(
             return this;
         }
 
-        Draft later() {
-            use = Use.LATER;
-            return this;
-        }
+        
 
         Draft none(String why) {
             use = Use.NONE;

@@ -25,7 +25,7 @@ public final class SchemaCheck {
     private final Document document;
     private final Set<String> foreign;
     private final List<Problem> problems = new ArrayList<>();
-    private final List<String> later = new ArrayList<>();
+    
 
     private SchemaCheck(Schema schema, Document document, Set<String> foreign) {
         this.schema = schema;
@@ -68,10 +68,7 @@ public final class SchemaCheck {
         required();
         agree("nofailover", "failover_priority");
         agree("nosync", "sync_priority");
-        if (!later.isEmpty()) {
-            problems.add(new Problem(
-                    HINT, "", "not yet used, for it comes with a later version: " + String.join(", ", later)));
-        }
+        
         return List.copyOf(problems);
     }
 
@@ -201,11 +198,7 @@ public final class SchemaCheck {
                 || key.kind() != Kind.WHOLE && Conversions.bool(text).equals(Optional.of(false));
         switch (key.use()) {
             case USED -> {}
-            case LATER -> {
-                if (!nothing) {
-                    later.add(path);
-                }
-            }
+            
             case NONE -> {
                 if (!nothing) {
                     problems.add(Problem.of(HINT, path, value, "has no effect", key.note()));

@@ -39,7 +39,7 @@ final class Reference {
             with the one it last started with, and what is wanted waits for a restart. `max_connections` and the others that a
             standby must not have less of come from the cluster's configuration only.
 
-            **Notes.** *later*: accepted, has no effect yet, and a line at the start says so. *no effect*: accepted, nothing here
+            **Notes.** *no effect*: accepted, nothing here
             acts on it. *refused*: the agent does not start with it, for going on without what it asks for would be dangerous.
             Keys that are not known are ignored, with a hint.
             """;
@@ -167,7 +167,7 @@ final class Reference {
         String use =
                 switch (key.use()) {
                     case USED -> "";
-                    case LATER -> " *later*";
+                    
                     case NONE -> " *no effect*";
                     case REFUSED -> " *refused*";
                 };

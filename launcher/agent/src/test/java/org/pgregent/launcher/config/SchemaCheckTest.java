@@ -119,14 +119,7 @@ class SchemaCheckTest {
                 .isEmpty();
     }
 
-    @Test
-    void whatComesLaterIsListedInOneLine() {
-        assertThat(lines(HINT, Map.of("bootstrap", Map.of("dcs", Map.of("failsafe_mode", true)))))
-                .singleElement()
-                .asString()
-                .startsWith("not yet used, for it comes with a later version: ")
-                .contains("bootstrap.dcs.failsafe_mode");
-    }
+    
 
     @Test
     void whatWouldBeDangerousToIgnoreIsRefused() {

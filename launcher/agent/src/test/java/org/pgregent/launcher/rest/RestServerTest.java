@@ -114,8 +114,7 @@ class RestServerTest {
                 .stream().<Map<?, ?>>map(reply -> (Map<?, ?>) reply).toList();
     }
 
-    /** Modes that Patroni accepts and this version does not support yet. */
-    private static final Pattern LATER = Pattern.compile("\"synchronous_mode\": true");
+    
 
     @Test
     void theStartLogsPatronisLine() throws Exception {
@@ -133,12 +132,7 @@ class RestServerTest {
             String request = reply.get("request").toString();
             HttpResponse<String> response =
                     send("127.0.0.1", port, "PATCH /config", request.substring(request.indexOf('{')));
-            if (LATER.matcher(request).find()) {
-                assertThat(response.statusCode()).as(request).isEqualTo(422);
-                assertThat(response.body()).contains("comes with a later version", "Nothing was changed");
-                store(layout.config(), reply.get("body").toString());
-                continue;
-            }
+            
             assertThat(response.statusCode()).as(request).isEqualTo(reply.get("status"));
             assertThat(response.body()).as(request).isEqualTo(reply.get("body"));
             assertThat(response.headers().firstValue("Content-Type")).hasValue("application/json");

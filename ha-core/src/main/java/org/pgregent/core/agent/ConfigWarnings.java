@@ -1,0 +1,91 @@
+package org.pgregent.core.agent;
+
+import java.util.ArrayList;
+import org.pgregent.core.model.LeaseView;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.ClusterReader;
+import org.pgregent.core.cluster.MemberFields;
+import org.pgregent.core.cluster.MemberWriter;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.CallbackState;
+import org.pgregent.core.decide.Decider;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Memory;
+import org.pgregent.core.decide.Rule;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.Now;
+import org.pgregent.core.model.SafeTimes;
+import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.Tags;
+import org.pgregent.core.model.WriteRight;
+import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.core.rules.RuleBook;
+import org.pgregent.dcs.spi.Watch;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.Marker;
+import org.slf4j.MarkerFactory;
+import org.slf4j.event.Level;
+
+/** Logs each fault of the cluster's configuration once. Used by the agent's thread. */
+final class ConfigWarnings {
+
+private static final Logger LOG = LoggerFactory.getLogger(Agent.class);
+
+    /** What a person has to mend in the configuration; no fault of this program. */
+    private static final Marker CONFIGURATION = MarkerFactory.getMarker("configuration");
+
+private List<String> warned = List.of(); private Optional<DynamicConfig> refused = Optional.empty();
+
+void tell(Settings settings, LeaseView lease) {
+        List<String> warnings = new ArrayList<>(settings.warnings());
+        lease.times().flatMap(times -> inequality(settings, times)).ifPresent(warnings::add);
+        if (!warnings.equals(warned)) {
+            warnings.forEach(warning -> warn(settings, warning));
+            warned = List.copyOf(warnings);
+        }
+    }
+
+    /** A mode that this version lacks leaves the cluster without a successor for its primary: that is more than a warning. */
+    private static void warn(Settings settings, String warning) {
+        boolean lacking =
+                !settings.unsupported().isEmpty() && warning.startsWith(String.join(", ", settings.unsupported()));
+        LOG.atLevel(lacking ? Level.ERROR : Level.WARN).addMarker(CONFIGURATION).log(warning);
+    }
+
+    boolean isUsable(DynamicConfig offered) {
+        if (refused.equals(Optional.of(offered))) {
+            return false;
+        }
+        Optional<String> reason = Settings.refusal(offered);
+        if (reason.isPresent()) {
+            LOG.error("the cluster's new configuration is not used, the one before it stays: {}", reason.get());
+        }
+        refused = reason.map(why -> offered);
+        return reason.isEmpty();
+    }
+
+    private static Optional<String> inequality(Settings settings, SafeTimes times) {
+        return times.allows(settings.loopWait(), settings.retryTimeout())
+                ? Optional.empty()
+                : Optional.of(
+                        ("loop_wait %d s + retry_timeout %d s + %.1f s to stop PostgreSQL do not fit into the lease of"
+                                        + " %.1f s; sleeping %.1f s at most. Raise ttl or lower one of the others.")
+                                .formatted(
+                                        settings.loopWait().toSeconds(),
+                                        settings.retryTimeout().toSeconds(),
+                                        times.stopMargin().toMillis() / 1000.0,
+                                        times.safeTtl().toMillis() / 1000.0,
+                                        times.longestSleep(settings.loopWait(), settings.retryTimeout())
+                                                        .toMillis()
+                                                / 1000.0));
+    }
+
+}
