@@ -30,7 +30,7 @@ class HouseRulesTest {
     private static final String MODEL = "org.pgregent.core.model..";
     private static final String DECIDE = "org.pgregent.core.decide..";
     private static final String SYNC = "org.pgregent.core.sync..";
-private static final String RACE = "org.pgregent.core.race..";
+    private static final String RACE = "org.pgregent.core.race..";
     private static final String RULES = "org.pgregent.core.rules..";
     private static final String AGENT = "org.pgregent.core.agent..";
     private static final String CLUSTER = "org.pgregent.core.cluster..";
@@ -110,9 +110,12 @@ private static final String RACE = "org.pgregent.core.race..";
 
     @Test
     void theRaceIsJudgedAndNotActedOn() {
-        use(RACE, RACE, DECIDE, MODEL); }
+        use(RACE, RACE, DECIDE, MODEL);
+    }
 
-@Test void synchronousReplicationIsPlannedAndNotActedOn() { use(SYNC, SYNC, DECIDE, MODEL);
+    @Test
+    void synchronousReplicationIsPlannedAndNotActedOn() {
+        use(SYNC, SYNC, DECIDE, MODEL);
     }
 
     @Test

@@ -1,26 +1,24 @@
 package org.pgregent.pg;
 
-import org.pgregent.core.model.StandbyNames;
-import org.pgregent.pg.process.Mark;
-import java.nio.file.Files;
-import java.util.List;
-import org.pgregent.pg.config.ClientGate;
-import org.pgregent.pg.observe.WalSenders;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
+import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.ConfigCheck;
 import org.pgregent.pg.config.Connections;
@@ -45,10 +43,12 @@ import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.Slots;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.observe.WalRecords;
+import org.pgregent.pg.observe.WalSenders;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
@@ -76,7 +76,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
-    private final NotedCluster noted; private final WalSenders senders; private final Mark freshCopy;
+    private final NotedCluster noted;
+    private final WalSenders senders;
+    private final Mark freshCopy;
 
     /** @throws PostgresException if the state folder cannot be made */
     public PgPostgres(PgConfig config) throws PostgresException {
@@ -112,14 +114,34 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.timelineCheck = new TimelineCheck(connections, controlData, new WalRecords(programs, config.dataDir()));
         ConfigChanges changes = new ConfigChanges(sql);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
-        SkippedTimelines skipped = new SkippedTimelines(config.dataDir()); this.observer = new Observer(
-                config, folder, process, controlData, files, probe, new ReplayedTimeline(timelineCheck, skipped), changes);
+        SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
+        this.observer = new Observer(
+                config,
+                folder,
+                process,
+                controlData,
+                files,
+                probe,
+                new ReplayedTimeline(timelineCheck, skipped),
+                changes);
         this.slots = new Slots(sql);
-        
+
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(config.folders().stateDir(), process, sql, skipped);
         this.scripts = new PgScripts(config);
-        this.server = new PgServer(config, process, probe, controlData, files, changes, rewind, skipped, scripts, new ClientGate(files, passwords)); this.senders = new WalSenders(sql); this.freshCopy = new Mark(config.folders().stateDir().resolve("fresh-copy"));
+        this.server = new PgServer(
+                config,
+                process,
+                probe,
+                controlData,
+                files,
+                changes,
+                rewind,
+                skipped,
+                scripts,
+                new ClientGate(files, passwords));
+        this.senders = new WalSenders(sql);
+        this.freshCopy = new Mark(config.folders().stateDir().resolve("fresh-copy"));
     }
 
     @Override
@@ -282,7 +304,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             timelineCheck.requireAnswerOf(
                     source.orElseThrow(() -> new PostgresException(folder.interrupted())), deadline);
         }
-        freshCopy.set(settings.synchronous().isPresent()); replicas.run(settings, source, deadline);
+        freshCopy.set(settings.synchronous().isPresent());
+        replicas.run(settings, source, deadline);
         files.makeStandby();
         folder.finished();
         // Should the rest fail, the copy is there all the same, and each start writes the files anew.
@@ -359,7 +382,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException {
+    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
+            throws PostgresException, InterruptedException {
         senders.awaitNames(names, wereEmpty, Deadline.in(timeout));
     }
 

@@ -1,7 +1,5 @@
 package org.pgregent.pg;
 
-import org.pgregent.pg.config.ClientGate;
-import org.pgregent.pg.process.Mark;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -11,6 +9,7 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.ConfigPlan;
 import org.pgregent.pg.config.Gucs;
@@ -25,6 +24,7 @@ import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
@@ -36,8 +36,8 @@ final class PgServer {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgServer.class);
     private static final Duration RELOAD = Duration.ofSeconds(5);
-private static final Duration POLL = Duration.ofMillis(10);
-private static final Duration MAKING_READY = Duration.ofMinutes(10);
+    private static final Duration POLL = Duration.ofMillis(10);
+    private static final Duration MAKING_READY = Duration.ofMinutes(10);
 
     private final PgConfig config;
     private final PgProcess process;
@@ -49,8 +49,8 @@ private static final Duration MAKING_READY = Duration.ofMinutes(10);
     private final SkippedTimelines skipped;
     private final PgScripts scripts;
     private final ClientGate gate;
-private final Mark clientsHeld;
-private final Opening opening;
+    private final Mark clientsHeld;
+    private final Opening opening;
     private final StartParameters startParameters;
     private volatile Optional<PostgresSettings> applied = Optional.empty();
     private volatile Role writtenFor = Role.REPLICA;
@@ -66,7 +66,8 @@ private final Opening opening;
             ConfigChanges changes,
             PgRewind rewind,
             SkippedTimelines skipped,
-            PgScripts scripts, ClientGate gate) {
+            PgScripts scripts,
+            ClientGate gate) {
         this.config = config;
         this.process = process;
         this.probe = probe;
@@ -75,7 +76,9 @@ private final Opening opening;
         this.changes = changes;
         this.rewind = rewind;
         this.skipped = skipped;
-        this.scripts = scripts; this.gate = gate; this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"));
+        this.scripts = scripts;
+        this.gate = gate;
+        this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"));
         this.opening = new Opening(config, process, probe);
         this.startParameters = new StartParameters(controlData);
     }
@@ -84,7 +87,12 @@ private final Opening opening;
         Optional<PostgresSettings> settings = applied;
         Optional<String> fingerprint = reconfigured ? Optional.empty() : settings.map(PostgresSettings::fingerprint);
         Optional<Role> role = settings.filter(ConfigPlan::dependsOnRole).map(known -> writtenFor);
-        return new Observer.Applied(fingerprint, role, settings.isPresent() ? files.commandLine() : Map.of(), files.synchronousCommit(), clientsHeld.isSet());
+        return new Observer.Applied(
+                fingerprint,
+                role,
+                settings.isPresent() ? files.commandLine() : Map.of(),
+                files.synchronousCommit(),
+                clientsHeld.isSet());
     }
 
     /** This node's own configuration has changed: {@link #applied} has no fingerprint until the files are written again. */
@@ -121,22 +129,25 @@ private final Opening opening;
         rewind.requireWhole(controlData, ready);
         rewind.archiveBeforeFollowing(role, controlData);
         writeFiles(settings, role, ready);
-        Optional<SortedMap<String, String>> former = opening.wantsFormer() ? files.takeBack(settings, role) : Optional.empty();
+        Optional<SortedMap<String, String>> former =
+                opening.wantsFormer() ? files.takeBack(settings, role) : Optional.empty();
         SortedMap<String, String> parameters = former.orElse(files.commandLine());
         ServerFolders.make(config.dataDir(), files.values());
         clientsHeld.set(settings.isStrict() && !role.standby());
-gate.around(clientsHeld.isSet(), () -> { process.start(
-                Gucs.arguments(
-                        config.dataDir(),
-                        files.conf(),
-                        role.standby() ? startParameters.ofStandby(parameters, ready) : parameters),
-                ready);
-        applied = Optional.of(settings);
-        if (former.isPresent()) {
-            // Should the wait end early, what is wanted is written once the server is up.
-            reconfigured = true;
-        }
-        opening.await(role, role.standby() ? Deadline.in(patience) : deadline); });
+        gate.around(clientsHeld.isSet(), () -> {
+            process.start(
+                    Gucs.arguments(
+                            config.dataDir(),
+                            files.conf(),
+                            role.standby() ? startParameters.ofStandby(parameters, ready) : parameters),
+                    ready);
+            applied = Optional.of(settings);
+            if (former.isPresent()) {
+                // Should the wait end early, what is wanted is written once the server is up.
+                reconfigured = true;
+            }
+            opening.await(role, role.standby() ? Deadline.in(patience) : deadline);
+        });
         files.copies().keep();
         if (former.isPresent()) {
             // What is wanted stands in the file again, and is shown as waiting for a restart.
@@ -231,7 +242,8 @@ gate.around(clientsHeld.isSet(), () -> { process.start(
         }
     }
 
-    private void loadNames(PostgresSettings settings, Deadline deadline) throws PostgresException, InterruptedException {
+    private void loadNames(PostgresSettings settings, Deadline deadline)
+            throws PostgresException, InterruptedException {
         if (settings.isStrict() && files.isStandby()) {
             clientsHeld.set(true);
         }
@@ -245,7 +257,7 @@ gate.around(clientsHeld.isSet(), () -> { process.start(
     }
 
     private void reloadAndWait(boolean holdClients, Deadline deadline) throws PostgresException, InterruptedException {
-        
+
         Deadline soon = deadline.atMost(RELOAD);
         gate.around(holdClients, () -> {
             String before;
@@ -257,7 +269,8 @@ gate.around(clientsHeld.isSet(), () -> { process.start(
             }
             while (changes.lastRead(deadline).equals(before)) {
                 if (soon.hasPassed()) {
-                    throw new PostgresException("PostgreSQL does not take its configuration: correct the errors that the view pg_file_settings shows");
+                    throw new PostgresException(
+                            "PostgreSQL does not take its configuration: correct the errors that the view pg_file_settings shows");
                 }
                 soon.pause(POLL);
             }

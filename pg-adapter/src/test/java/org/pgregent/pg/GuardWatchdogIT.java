@@ -154,7 +154,9 @@ class GuardWatchdogIT {
                     () -> ProcFs.stat(server.pid()).orElseThrow().name().equals("postgres"));
             arm();
             arm(1, 1);
-            await("it is killed", () -> !server.isAlive()); assertThat(guard.ensure(LONG)).isTrue(); assertThat(device.written()).doesNotContain("V");
+            await("it is killed", () -> !server.isAlive());
+            assertThat(guard.ensure(LONG)).isTrue();
+            assertThat(device.written()).doesNotContain("V");
         } finally {
             server.destroyForcibly();
         }

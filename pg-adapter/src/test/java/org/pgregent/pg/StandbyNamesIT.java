@@ -1,30 +1,31 @@
 package org.pgregent.pg;
 
-import org.pgregent.core.model.PostgresView;
-import org.pgregent.core.port.PostgresException;
-import org.pgregent.core.port.Postgres.StopMode;
-import java.util.Optional;
-import java.util.List;
-import java.util.TreeMap;
-import java.nio.file.Path;
-import org.junit.jupiter.api.Timeout;
-import java.nio.file.Files;
-import org.pgregent.core.model.PostgresSettings;
-import java.util.Map;
-import org.pgregent.core.model.Timeline;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.StandbyNames;
-import java.time.Duration;
-import org.junit.jupiter.api.Test;
-import java.sql.SQLException;
-import org.pgregent.core.model.SyncState;
-import org.junit.jupiter.api.io.TempDir;
-import java.sql.DriverManager;
-import java.util.concurrent.FutureTask;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.pg.PgFixture.LONG;
 import static org.pgregent.pg.PgFixture.await;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.DriverManager;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.core.port.PostgresException;
 
 /** What synchronous replication needs of a real PostgreSQL. */
 @Timeout(600)
@@ -64,7 +65,8 @@ class StandbyNamesIT {
         try (PgFixture a = new PgFixture(folder, "node-a").primary();
                 PgFixture b = new PgFixture(folder, "node-b")) {
             b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
-            PostgresSettings noReplication = new PostgresSettings(new TreeMap<>(), Map.of("use_slots", false), List.of("host all all all md5"));
+            PostgresSettings noReplication =
+                    new PostgresSettings(new TreeMap<>(), Map.of("use_slots", false), List.of("host all all all md5"));
             a.postgres.stop(StopMode.FAST, LONG);
             a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
             a.postgres.promote(new Timeline(2), LONG);
@@ -77,7 +79,8 @@ class StandbyNamesIT {
             assertThat(b.view().sync().abstains()).isFalse();
             try (PgPostgres nextAgent = new PgPostgres(b.config)) {
                 PostgresView seen = PgFixture.look(nextAgent);
-                assertThat(seen.sync().abstains()).isEqualTo(seen.wal().timeline().orElseThrow().number() < 2);
+                assertThat(seen.sync().abstains())
+                        .isEqualTo(seen.wal().timeline().orElseThrow().number() < 2);
             }
         }
     }
@@ -85,14 +88,16 @@ class StandbyNamesIT {
     /** A stopped checkpointer stands for one that is busy with a checkpoint. */
     private static void namesAreInForceLaterThanShown(PgFixture a) throws Exception {
         a.sql("ALTER SYSTEM SET synchronous_standby_names = ''");
-        long checkpointer = Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
+        long checkpointer =
+                Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
         PgFixture.signal("STOP", checkpointer);
         try {
             a.postgres.applyConfiguration(managed(B, true, false), LONG);
             assertThat(a.ask("SHOW synchronous_standby_names")).isEqualTo("\"node-b\"");
             // Acknowledged, although there is no standby.
             a.sql("INSERT INTO t VALUES (1)");
-            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(B, true, Duration.ofSeconds(1))).isInstanceOf(PostgresException.class);
+            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(B, true, Duration.ofSeconds(1)))
+                    .isInstanceOf(PostgresException.class);
         } finally {
             PgFixture.signal("CONT", checkpointer);
         }
@@ -108,7 +113,10 @@ class StandbyNamesIT {
 
         b.postgres.startReplica(managed(B, false, false), Optional.of(a.upstream()), LONG);
         assertThat(commit.get()).isEqualTo("2");
-        assertThat(a.view().sync().senders()).singleElement().extracting(SyncState.Sender::slot).isEqualTo(Optional.of("node_b"));
+        assertThat(a.view().sync().senders())
+                .singleElement()
+                .extracting(SyncState.Sender::slot)
+                .isEqualTo(Optional.of("node_b"));
         assertThat(b.view().sync().names()).isEqualTo(StandbyNames.NONE);
         try (PgPostgres nextAgent = new PgPostgres(b.config)) {
             assertThat(PgFixture.look(nextAgent).sync().freshCopy()).isTrue();
@@ -123,7 +131,8 @@ class StandbyNamesIT {
         PgFixture.signal("STOP", sender);
         try {
             a.postgres.applyConfiguration(managed(both, true, false), LONG);
-            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(both, false, Duration.ofSeconds(1))).isInstanceOf(PostgresException.class);
+            assertThatThrownBy(() -> a.postgres.awaitStandbyNames(both, false, Duration.ofSeconds(1)))
+                    .isInstanceOf(PostgresException.class);
         } finally {
             PgFixture.signal("CONT", sender);
         }
@@ -141,7 +150,9 @@ class StandbyNamesIT {
 
         a.postgres.applyConfiguration(managed(B, true, true), LONG);
         assertThatThrownBy(() -> logInAsClient(a)).hasMessageContaining("rejects");
-        assertThat(a.dataDir().resolve("pg_hba.conf")).as("the file that a copy would get").hasContent(rules);
+        assertThat(a.dataDir().resolve("pg_hba.conf"))
+                .as("the file that a copy would get")
+                .hasContent(rules);
         b.postgres.startReplica(delayed(), Optional.of(a.upstream()), LONG);
         await("streaming", () -> b.view().isStreaming());
 
@@ -151,7 +162,8 @@ class StandbyNamesIT {
     }
 
     private static PostgresSettings delayed() {
-        return new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "1h")), List.of());
+        return new PostgresSettings(
+                new TreeMap<>(), Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "1h")), List.of());
     }
 
     private static void aRestartedStandbyAbstainsUntilItHasReplayedAll(PgFixture a, PgFixture b) throws Exception {
@@ -170,6 +182,8 @@ class StandbyNamesIT {
     }
 
     private static void logInAsClient(PgFixture node) throws SQLException {
-        DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + node.config.network().port() + "/postgres", "app", "app").close();
+        DriverManager.getConnection(
+                        "jdbc:postgresql://127.0.0.1:" + node.config.network().port() + "/postgres", "app", "app")
+                .close();
     }
 }

@@ -59,13 +59,15 @@ public final class Agent implements AutoCloseable {
     private final Ports ports;
     private final Decider decider;
     private final StatusBoard board = new StatusBoard();
-    private final ConfigWarnings warnings = new ConfigWarnings(); private final OrderBoard orders;
+    private final ConfigWarnings warnings = new ConfigWarnings();
+    private final OrderBoard orders;
     private final ClusterReader clusterReader;
     private final NodeReader nodeReader;
     private final MemberWriter memberWriter;
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
-    private final GuardKeeper guard; private final Effects effects;
+    private final GuardKeeper guard;
+    private final Effects effects;
     private final ClusterNote note;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
@@ -78,7 +80,6 @@ public final class Agent implements AutoCloseable {
     private CallbackState told = CallbackState.NOTHING;
     private boolean lastSeenWritable;
     private Duration retryPause = RETRY_FIRST;
-    
 
     public Agent(LocalNode local, Ports ports) {
         this(local, ports, RuleBook.RULES, LastMomentCheck::rightAndGuard);
@@ -102,7 +103,8 @@ public final class Agent implements AutoCloseable {
         this.note = new ClusterNote(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
                 () -> this.local, ports.postgres(), ports.deadman(), lease, tasks, peers, failsafe, work, orders, note);
-        this.guard = new GuardKeeper(ports.deadman(), lease, failsafe); this.effects = new Effects(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, orders);
+        this.guard = new GuardKeeper(ports.deadman(), lease, failsafe);
+        this.effects = new Effects(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, orders);
         this.config = new DynamicConfig(
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
         this.settings = settingsOf(config, local);
@@ -171,7 +173,8 @@ public final class Agent implements AutoCloseable {
         boolean renewed = memory.leader().letsLeaseEnd()
                 ? lease.letEnd(budget.next())
                 : lease.renewIfDue(settings, leading || lastSeenWritable, budget.next());
-        if (renewed && leading && guard.isArmed()) { guard.arm();
+        if (renewed && leading && guard.isArmed()) {
+            guard.arm();
         }
         ClusterView cluster = clusterReader.read(budget.next());
         readSettings(cluster);
@@ -202,13 +205,18 @@ public final class Agent implements AutoCloseable {
             end();
         }
         Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
-return failsafe.sleep(untilTheStop(sleep, decision, now)); }
+        return failsafe.sleep(untilTheStop(sleep, decision, now));
+    }
 
-/** The action and the write of the member key may have taken long since the decision, and the time to stop is nearer by that. */
-private Duration untilTheStop(Duration sleep, Decision decision, Now decided) {
-boolean writes = lastSeenWritable || decision.action() instanceof Action.Task task && task.kind().makesWritable();
-Duration left = lease.left().plusMillis(20);
-return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) && left.compareTo(sleep) < 0 ? left : sleep; }
+    /** The action and the write of the member key may have taken long since the decision, and the time to stop is nearer by that. */
+    private Duration untilTheStop(Duration sleep, Decision decision, Now decided) {
+        boolean writes = lastSeenWritable
+                || decision.action() instanceof Action.Task task && task.kind().makesWritable();
+        Duration left = lease.left().plusMillis(20);
+        return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) && left.compareTo(sleep) < 0
+                ? left
+                : sleep;
+    }
 
     private void tellUsers(ClusterView cluster, NodeView node) {
         CallbackState.Next next = told.after(cluster, node, settings.paused());
@@ -253,9 +261,10 @@ return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) &
         if (again) {
             settings = settingsOf(config, local);
         }
-    warnings.tell(settings, lease.view()); }
+        warnings.tell(settings, lease.view());
+    }
 
-/** A changed mind at INFO, the same again at DEBUG. */
+    /** A changed mind at INFO, the same again at DEBUG. */
     private void log(Decision decision, ClusterView cluster, boolean changed) {
         Level level = changed ? Level.INFO : Level.DEBUG;
         boolean idle = decision.because().startsWith("no action. ");
@@ -289,7 +298,9 @@ return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) &
                 decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
         NodeView node = unchanged ? before : nodeReader.read(budget.next(), effects.claim(), shutdownRequested);
         boolean noSync = decision.memory().standby().isUnfit();
-        memberWriter.publish(cluster, noSync ? node.with(node.tags().withNoSync(), node.postgres()) : node,
+        memberWriter.publish(
+                cluster,
+                noSync ? node.with(node.tags().withNoSync(), node.postgres()) : node,
                 leads(decision, done) && isToBecomePrimary(decision, node),
                 decision.memory().restart().planned(),
                 settings.paused(),

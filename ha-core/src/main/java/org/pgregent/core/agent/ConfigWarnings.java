@@ -1,33 +1,12 @@
 package org.pgregent.core.agent;
 
 import java.util.ArrayList;
-import org.pgregent.core.model.LeaseView;
-import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import org.pgregent.core.cluster.ClusterLayout;
-import org.pgregent.core.cluster.ClusterReader;
-import org.pgregent.core.cluster.MemberFields;
-import org.pgregent.core.cluster.MemberWriter;
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.decide.CallbackState;
-import org.pgregent.core.decide.Decider;
-import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.Memory;
-import org.pgregent.core.decide.Rule;
-import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.NodeView;
-import org.pgregent.core.model.Now;
+import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
-import org.pgregent.core.model.Tags;
-import org.pgregent.core.model.WriteRight;
-import org.pgregent.core.port.Postgres.StopMode;
-import org.pgregent.core.port.PostgresException;
-import org.pgregent.core.rules.RuleBook;
-import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.Marker;
@@ -37,14 +16,15 @@ import org.slf4j.event.Level;
 /** Logs each fault of the cluster's configuration once. Used by the agent's thread. */
 final class ConfigWarnings {
 
-private static final Logger LOG = LoggerFactory.getLogger(Agent.class);
+    private static final Logger LOG = LoggerFactory.getLogger(Agent.class);
 
     /** What a person has to mend in the configuration; no fault of this program. */
     private static final Marker CONFIGURATION = MarkerFactory.getMarker("configuration");
 
-private List<String> warned = List.of(); private Optional<DynamicConfig> refused = Optional.empty();
+    private List<String> warned = List.of();
+    private Optional<DynamicConfig> refused = Optional.empty();
 
-void tell(Settings settings, LeaseView lease) {
+    void tell(Settings settings, LeaseView lease) {
         List<String> warnings = new ArrayList<>(settings.warnings());
         lease.times().flatMap(times -> inequality(settings, times)).ifPresent(warnings::add);
         if (!warnings.equals(warned)) {
@@ -87,5 +67,4 @@ void tell(Settings settings, LeaseView lease) {
                                                         .toMillis()
                                                 / 1000.0));
     }
-
 }

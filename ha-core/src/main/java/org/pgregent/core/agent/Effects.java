@@ -1,6 +1,5 @@
 package org.pgregent.core.agent;
 
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -9,13 +8,10 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
-import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.core.model.WriteRight;
-import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
@@ -53,7 +49,6 @@ final class Effects {
     private final OrderBoard orders;
     private Optional<String> claim = Optional.empty();
     private Optional<Ending> ending = Optional.empty();
-    
 
     Effects(
             LocalNode local,
@@ -120,7 +115,8 @@ final class Effects {
             return writeStatus(layout.renderStatus(record.next(), status(c)), record.seenStatusVersion(), c);
         } else if (action instanceof Action.WriteSync write) {
             return writeAsLeader(layout.sync(), layout.renderObject(write.sync().fields()), write.seenVersion(), c);
-        } else if (action instanceof Action.DeleteSync delete) { return deleteAsLeader(layout.sync(), delete.seenVersion(), c);
+        } else if (action instanceof Action.DeleteSync delete) {
+            return deleteAsLeader(layout.sync(), delete.seenVersion(), c);
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
             return writeFailover(FailoverRequest.NONE, clear.seenVersion(), c);
@@ -146,7 +142,8 @@ final class Effects {
                             layout.initialize(),
                             Expect.at(new Version(withdraw.seenVersion())),
                             c.budget().next()));
-        } else if (action instanceof Action.WriteConfig config) { return writeAsLeader(layout.config(), layout.renderObject(c.config().document()), config.seenVersion(), c);
+        } else if (action instanceof Action.WriteConfig config) {
+            return writeAsLeader(layout.config(), layout.renderObject(c.config().document()), config.seenVersion(), c);
         } else if (action instanceof Action.RestartGuard restart) {
             return guard.restart(restart.leads());
         } else if (action instanceof Action.ArmGuard) {
@@ -290,8 +287,17 @@ final class Effects {
         return writeAsLeader(layout.status(), content, seenVersion.filter(v -> !v.isEmpty()), c);
     }
 
-    private boolean writeAsLeader(String key, byte[] content, Optional<String> seenVersion, Context c) throws DcsException {
-        return mayStillWriteForTheLeader() && written(key, dcs.put(key, content, atOrAbsent(seenVersion), Optional.empty(), c.budget().next()));
+    private boolean writeAsLeader(String key, byte[] content, Optional<String> seenVersion, Context c)
+            throws DcsException {
+        return mayStillWriteForTheLeader()
+                && written(
+                        key,
+                        dcs.put(
+                                key,
+                                content,
+                                atOrAbsent(seenVersion),
+                                Optional.empty(),
+                                c.budget().next()));
     }
 
     private static Optional<StatusView> status(Context c) {
@@ -303,7 +309,13 @@ final class Effects {
     }
 
     private boolean deleteAsLeader(String key, String seenVersion, Context c) throws DcsException {
-        return mayStillWriteForTheLeader() && written(key, dcs.delete(key, Expect.at(new Version(seenVersion)), c.budget().next()));
+        return mayStillWriteForTheLeader()
+                && written(
+                        key,
+                        dcs.delete(
+                                key,
+                                Expect.at(new Version(seenVersion)),
+                                c.budget().next()));
     }
 
     private boolean deleteLeader(Context c) throws DcsException {
@@ -382,5 +394,4 @@ final class Effects {
     private static Expect atOrAbsent(Optional<String> version) {
         return version.<Expect>map(v -> Expect.at(new Version(v))).orElse(Expect.absent());
     }
-
 }

@@ -1,54 +1,48 @@
 package org.pgregent.core.agent;
 
 import java.time.Duration;
-import java.util.List;
-import java.util.Map;
-import java.util.Optional;
-import org.pgregent.core.cluster.ClusterLayout;
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.GuardView;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.Settings;
-import org.pgregent.core.model.StatusView;
-import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Deadman;
-import org.pgregent.core.port.Peers;
-import org.pgregent.core.port.PostgresException;
-import org.pgregent.dcs.spi.Dcs;
-import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.dcs.spi.DcsIndeterminateException;
-import org.pgregent.dcs.spi.Expect;
-import org.pgregent.dcs.spi.Lease;
-import org.pgregent.dcs.spi.Version;
-import org.pgregent.dcs.spi.WriteResult;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Talks to the guard, and keeps what it has acknowledged. Used by the agent's thread. */
 final class GuardKeeper {
 
-private static final Logger LOG = LoggerFactory.getLogger(GuardKeeper.class);
+    private static final Logger LOG = LoggerFactory.getLogger(GuardKeeper.class);
 
-private final Deadman deadman; private final LeaseKeeper lease; private final FailsafeKeeper failsafe;
-private volatile GuardView acknowledged = GuardView.ABSENT;
+    private final Deadman deadman;
+    private final LeaseKeeper lease;
+    private final FailsafeKeeper failsafe;
+    private volatile GuardView acknowledged = GuardView.ABSENT;
 
-GuardKeeper(Deadman deadman, LeaseKeeper lease, FailsafeKeeper failsafe) { this.deadman = deadman; this.lease = lease; this.failsafe = failsafe; }
+    GuardKeeper(Deadman deadman, LeaseKeeper lease, FailsafeKeeper failsafe) {
+        this.deadman = deadman;
+        this.lease = lease;
+        this.failsafe = failsafe;
+    }
 
     /** What the guard last acknowledged; for the last-moment check, on any thread. */
     GuardView acknowledged() {
         return acknowledged;
     }
 
-boolean isArmed() { return deadman.observe().isArmed(); }
+    boolean isArmed() {
+        return deadman.observe().isArmed();
+    }
 
-boolean restart(boolean leads) { boolean there = deadman.ensure(inTime(Duration.ofSeconds(2))); acknowledged = deadman.observe();
-return there && (!leads || !acknowledged.endsBefore(lease.view().writeRight()) || arm()); }
+    boolean restart(boolean leads) {
+        boolean there = deadman.ensure(inTime(Duration.ofSeconds(2)));
+        acknowledged = deadman.observe();
+        return there && (!leads || !acknowledged.endsBefore(lease.view().writeRight()) || arm());
+    }
 
-boolean disarm() { boolean disarmed = deadman.disarm(inTime(Duration.ofSeconds(1))); acknowledged = deadman.observe(); return disarmed; }
+    boolean disarm() {
+        boolean disarmed = deadman.disarm(inTime(Duration.ofSeconds(1)));
+        acknowledged = deadman.observe();
+        return disarmed;
+    }
 
     /** Tells the guard the deadline of the lease as last renewed. True once it has acknowledged. */
     boolean arm() {

@@ -1,11 +1,11 @@
 package org.pgregent.core.agent;
 
-import org.pgregent.core.model.ClusterView;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
@@ -38,7 +38,6 @@ final class PostgresWork {
 
     /** Short, because a standby that dies meanwhile holds up all commits until this task has ended. It is tried again. */
     private static final Duration NAMES_IN_FORCE = Duration.ofSeconds(2);
-
 
     private final Postgres postgres;
     private final Scripts scripts;
@@ -98,14 +97,18 @@ final class PostgresWork {
     }
 
     private TaskRunner.Body body(Action.Task task, Settings settings, PostgresSettings pg, Supplier<GuardView> guard) {
-Optional<Duration> stopTimeout = settings.sync().stopTimeout();
+        Optional<Duration> stopTimeout = settings.sync().stopTimeout();
         if (task instanceof Action.StopPostgres stop) {
             return work(() -> {
                 if (!stop.immediate()) {
                     // There is no time for before_stop if PostgreSQL must be down by the end of a lease.
                     scripts.beforeStop(pg, hurry(guard));
                 }
-                if (!stop.immediate() && stopTimeout.isPresent()) { stopWithin(stopTimeout.get()); } else { postgres.stop(stop.immediate() ? StopMode.IMMEDIATE : StopMode.FAST, STOP); }
+                if (!stop.immediate() && stopTimeout.isPresent()) {
+                    stopWithin(stopTimeout.get());
+                } else {
+                    postgres.stop(stop.immediate() ? StopMode.IMMEDIATE : StopMode.FAST, STOP);
+                }
             });
         } else if (task instanceof Action.StartPrimary) {
             return work(() -> {
@@ -113,7 +116,10 @@ Optional<Duration> stopTimeout = settings.sync().stopTimeout();
                 postgres.startPrimary(pg, startTimeout(settings));
             });
         } else if (task instanceof Action.RestartPrimary restart) {
-            return work(() -> { stopToRestart(pg, stopTimeout, guard); restartPrimary(pg, restart.timeout().orElse(startTimeout(settings)), guard); });
+            return work(() -> {
+                stopToRestart(pg, stopTimeout, guard);
+                restartPrimary(pg, restart.timeout().orElse(startTimeout(settings)), guard);
+            });
         } else if (task instanceof Action.RestartReplica restart) {
             return work(() -> {
                 stopToRestart(pg, Optional.empty(), guard);
@@ -147,7 +153,8 @@ Optional<Duration> stopTimeout = settings.sync().stopTimeout();
 
     private Work syncWork(Action.Task task, Settings settings) {
         if (task instanceof Action.SetStandbyNames set) {
-            var names = new PostgresSettings.Synchronous(set.names(), true, settings.sync().strict());
+            var names = new PostgresSettings.Synchronous(
+                    set.names(), true, settings.sync().strict());
             return () -> postgres.applyConfiguration(settings.postgres().with(names), QUERY);
         } else if (task instanceof Action.AwaitStandbyNames await) {
             return () -> postgres.awaitStandbyNames(await.names(), await.wereEmpty(), NAMES_IN_FORCE);
@@ -212,7 +219,12 @@ Optional<Duration> stopTimeout = settings.sync().stopTimeout();
             throws PostgresException, InterruptedException {
         scripts.beforeStop(settings, hurry(guard));
         try {
-            if (stopTimeout.isPresent()) { stopWithin(stopTimeout.get()); } else { stopInOrder(); } } catch (PostgresException e) {
+            if (stopTimeout.isPresent()) {
+                stopWithin(stopTimeout.get());
+            } else {
+                stopInOrder();
+            }
+        } catch (PostgresException e) {
             LOG.warn("restart: ending PostgreSQL at once, for {}", e.getMessage());
             postgres.stop(StopMode.IMMEDIATE, STOP);
         }
@@ -244,7 +256,7 @@ Optional<Duration> stopTimeout = settings.sync().stopTimeout();
      */
     private void restartPrimary(PostgresSettings settings, Duration timeout, Supplier<GuardView> guard)
             throws PostgresException, InterruptedException {
-        
+
         long until = clock.monotonicNanos() + timeout.toNanos();
         while (objection(guard).isPresent() && clock.monotonicNanos() - until < 0) {
             runner.pause(PERMISSION_POLL);

@@ -145,7 +145,9 @@ public final class ClusterLayout {
     }
 
     private Optional<Versioned<SyncView>> sync(DcsSnapshot snapshot) {
-        return snapshot.get(sync()).map(entry -> new Versioned<>(SyncView.of(Json.object(entry.text()).orElse(Map.of())), version(entry)));
+        return snapshot.get(sync())
+                .map(entry ->
+                        new Versioned<>(SyncView.of(Json.object(entry.text()).orElse(Map.of())), version(entry)));
     }
 
     /** Old agents write the position alone, under another key. */
@@ -232,7 +234,6 @@ public final class ClusterLayout {
         return Json.write(lines);
     }
 
-    
     /** The status key with the number of the timeline that is about to begin; the rest of it stays. */
     public byte[] renderStatus(Timeline next, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();

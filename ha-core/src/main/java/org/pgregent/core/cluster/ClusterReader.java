@@ -1,22 +1,23 @@
 package org.pgregent.core.cluster;
 
-import org.slf4j.LoggerFactory;
-import org.slf4j.Logger;
 import java.time.Duration;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Reads the whole cluster; a store that does not answer is a view too. Used by one thread. */
 public final class ClusterReader {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterReader.class);
 
-private final Dcs dcs;
+    private final Dcs dcs;
     private final ClusterLayout layout;
     private final Clock clock;
-    private ClusterView last = ClusterView.UNKNOWN; private boolean failing;
+    private ClusterView last = ClusterView.UNKNOWN;
+    private boolean failing;
 
     public ClusterReader(Dcs dcs, ClusterLayout layout, Clock clock) {
         this.dcs = dcs;
@@ -31,8 +32,13 @@ private final Dcs dcs;
         long before = clock.monotonicNanos();
         try {
             last = layout.parse(dcs.readAll(layout.base(), timeout), before);
-            failing = false; return last;
-        } catch (DcsException e) { if (!failing) { LOG.warn("Error communicating with DCS: {}", e.getMessage()); } failing = true;
+            failing = false;
+            return last;
+        } catch (DcsException e) {
+            if (!failing) {
+                LOG.warn("Error communicating with DCS: {}", e.getMessage());
+            }
+            failing = true;
             return last.unreachable(e.getMessage());
         }
     }

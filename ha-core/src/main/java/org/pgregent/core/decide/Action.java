@@ -1,7 +1,5 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.SyncView;
-import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -11,6 +9,8 @@ import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Timeline;

@@ -9,8 +9,8 @@ import java.util.Optional;
  * @param outageStopped PostgreSQL was stopped because the store did not answer, so it may run read-only meanwhile
  * @param guardTried when the guard was last asked to start
  */
-public record FencingMemory(
-        boolean mustStop, boolean outageStopped, Optional<Long> guardTried, FailsafeMemory failsafe) implements Memory.Part {
+public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Long> guardTried, FailsafeMemory failsafe)
+        implements Memory.Part {
 
     static final FencingMemory NONE = new FencingMemory(false, false, Optional.empty(), FailsafeMemory.NONE);
 

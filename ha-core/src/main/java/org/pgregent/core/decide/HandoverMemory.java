@@ -13,7 +13,8 @@ import org.pgregent.core.model.Versioned;
  * @param progress how far this leader is with a hand-over
  * @param doneNanos when this node last released the key in a hand-over; its PostgreSQL has not run since
  */
-public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> progress, Optional<Long> doneNanos) implements Memory.Part {
+public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> progress, Optional<Long> doneNanos)
+        implements Memory.Part {
 
     static final HandoverMemory NONE = new HandoverMemory(Optional.empty(), Optional.empty(), Optional.empty());
 

@@ -28,7 +28,8 @@ public record LeaderMemory(
         Optional<Long> brokenSince,
         boolean letsLeaseEnd,
         boolean ledBeforeTheMode,
-        SortedMap<String, Long> slotsSeen) implements Memory.Part {
+        SortedMap<String, Long> slotsSeen)
+        implements Memory.Part {
 
     static final LeaderMemory NONE = new LeaderMemory(
             Optional.empty(), false, Optional.empty(), false, Optional.empty(), false, false, new TreeMap<>());

@@ -22,11 +22,23 @@ public record Memory(
         HandoverMemory handover,
         RecoveryMemory recovery,
         RestartMemory restart,
-        SyncMemory sync, StandbyMemory standby, TaskMemory tasks) {
+        SyncMemory sync,
+        StandbyMemory standby,
+        TaskMemory tasks) {
 
-/** One of the parts. */
-public sealed interface Part permits StoreMemory, LeaderMemory, FencingMemory, RaceMemory, PromotionMemory, HandoverMemory, RecoveryMemory, RestartMemory, SyncMemory, StandbyMemory, TaskMemory {}
-
+    /** One of the parts. */
+    public sealed interface Part
+            permits StoreMemory,
+                    LeaderMemory,
+                    FencingMemory,
+                    RaceMemory,
+                    PromotionMemory,
+                    HandoverMemory,
+                    RecoveryMemory,
+                    RestartMemory,
+                    SyncMemory,
+                    StandbyMemory,
+                    TaskMemory {}
 
     /** Nothing yet. */
     public static Memory startingAt(long nanos) {
@@ -41,7 +53,9 @@ public sealed interface Part permits StoreMemory, LeaderMemory, FencingMemory, R
                 HandoverMemory.NONE,
                 RecoveryMemory.NONE,
                 RestartMemory.NONE,
-                SyncMemory.NONE, StandbyMemory.NONE, TaskMemory.NONE);
+                SyncMemory.NONE,
+                StandbyMemory.NONE,
+                TaskMemory.NONE);
     }
 
     /** The memory before the rules are asked. Each part is made from what the others were at the last decision. */
@@ -57,7 +71,9 @@ public sealed interface Part permits StoreMemory, LeaderMemory, FencingMemory, R
                 last.promotion.updated(s),
                 last.handover.updated(s),
                 last.recovery.updated(s),
-                last.restart, last.sync.updated(s), last.standby.updated(s),
+                last.restart,
+                last.sync.updated(s),
+                last.standby.updated(s),
                 last.tasks.updated(s));
     }
 
@@ -84,17 +100,19 @@ public sealed interface Part permits StoreMemory, LeaderMemory, FencingMemory, R
     }
 
     private Memory with(Optional<String> ends, Part next) {
-        return new Memory(startedNanos, ends,
-next instanceof StoreMemory part ? part : store,
-next instanceof LeaderMemory part ? part : leader,
-next instanceof FencingMemory part ? part : fencing,
-next instanceof RaceMemory part ? part : race,
-next instanceof PromotionMemory part ? part : promotion,
-next instanceof HandoverMemory part ? part : handover,
-next instanceof RecoveryMemory part ? part : recovery,
-next instanceof RestartMemory part ? part : restart,
-next instanceof SyncMemory part ? part : sync,
-next instanceof StandbyMemory part ? part : standby,
-next instanceof TaskMemory part ? part : tasks);
+        return new Memory(
+                startedNanos,
+                ends,
+                next instanceof StoreMemory part ? part : store,
+                next instanceof LeaderMemory part ? part : leader,
+                next instanceof FencingMemory part ? part : fencing,
+                next instanceof RaceMemory part ? part : race,
+                next instanceof PromotionMemory part ? part : promotion,
+                next instanceof HandoverMemory part ? part : handover,
+                next instanceof RecoveryMemory part ? part : recovery,
+                next instanceof RestartMemory part ? part : restart,
+                next instanceof SyncMemory part ? part : sync,
+                next instanceof StandbyMemory part ? part : standby,
+                next instanceof TaskMemory part ? part : tasks);
     }
 }

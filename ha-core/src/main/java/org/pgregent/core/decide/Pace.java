@@ -1,6 +1,7 @@
 package org.pgregent.core.decide;
 
 import java.time.Duration;
+
 /** How long the loop may sleep after a decision. */
 final class Pace {
 
@@ -16,7 +17,11 @@ final class Pace {
         long now = s.now().monotonicNanos();
         Duration sleep = shorter(atMost, s.longestSleep());
         if (s.iLead()) {
-            sleep = shorter(sleep, s.now().until(next.leader().lastKept().orElse(now) + s.longestSleep().toNanos()));
+            sleep = shorter(
+                    sleep,
+                    s.now()
+                            .until(next.leader().lastKept().orElse(now)
+                                    + s.longestSleep().toNanos()));
         }
         if (s.node().mayBeWritable() && s.writeRight().exists()) {
             sleep = shorter(sleep, s.writeRight().leftAt(now));
@@ -29,7 +34,10 @@ final class Pace {
     /** No event tells that a standby has connected or caught up. So after each step the loop looks soon, and then less and less often. */
     private static Duration whileStandbysCatchUp(Situation s, Memory next, Duration sleep) {
         Duration most = s.postgres().sync().clientsHeld() ? shorter(sleep, WHILE_CLIENTS_WAIT) : sleep;
-        return next.sync().primarySince().map(at -> next.sync().changedNanos()).or(next.standby()::copyRunsSince)
+        return next.sync()
+                .primarySince()
+                .map(at -> next.sync().changedNanos())
+                .or(next.standby()::copyRunsSince)
                 .map(at -> shorter(most, s.now().since(at).dividedBy(2).plus(SHORTEST_WAIT)))
                 .orElse(sleep);
     }

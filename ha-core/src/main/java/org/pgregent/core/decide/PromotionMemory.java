@@ -15,7 +15,8 @@ import org.pgregent.core.model.Timeline;
  * @param announced this node's member key is to say that it may become primary, though its PostgreSQL is stopped
  */
 public record PromotionMemory(
-        Optional<Check> check, Optional<Timeline> nextTimeline, boolean allowed, boolean announced) implements Memory.Part {
+        Optional<Check> check, Optional<Timeline> nextTimeline, boolean allowed, boolean announced)
+        implements Memory.Part {
 
     static final PromotionMemory NONE = new PromotionMemory(Optional.empty(), Optional.empty(), false, false);
 
@@ -37,7 +38,9 @@ public record PromotionMemory(
 
         /** The timeline counts first: a former primary may have more bytes than the node that went on without it. */
         public boolean isAheadOf(Place other) {
-            return timeline.equals(other.timeline) ? position.isAfter(other.position) : other.timeline.isBefore(timeline);
+            return timeline.equals(other.timeline)
+                    ? position.isAfter(other.position)
+                    : other.timeline.isBefore(timeline);
         }
     }
 

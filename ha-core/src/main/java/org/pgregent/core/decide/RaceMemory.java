@@ -15,10 +15,8 @@ import org.pgregent.core.model.Versioned;
  * @param followed which node PostgreSQL followed when this agent began, until a leader is seen
  */
 public record RaceMemory(
-        Optional<Long> noRaceUntil,
-        Optional<String> tookFor,
-        Optional<Received> received,
-        Optional<NodeName> followed) implements Memory.Part {
+        Optional<Long> noRaceUntil, Optional<String> tookFor, Optional<Received> received, Optional<NodeName> followed)
+        implements Memory.Part {
 
     static final RaceMemory NONE =
             new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());

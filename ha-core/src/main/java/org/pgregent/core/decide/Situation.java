@@ -1,6 +1,5 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.SyncView;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
@@ -13,6 +12,7 @@ import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
@@ -152,7 +152,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** Where this node's WAL ends. */
     public Optional<PromotionMemory.Place> place() {
-        return PromotionMemory.Place.of(postgres().wal().timeline(), postgres().wal().position());
+        return PromotionMemory.Place.of(
+                postgres().wal().timeline(), postgres().wal().position());
     }
 
     public boolean paused() {
@@ -304,7 +305,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** A person ordered a failover to this node, and accepts the loss of commits that it lacks. */
     public boolean isForcedToLead() {
-        return order().map(r -> r.value().names(me()) && !r.value().isSwitchover()).orElse(false);
+        return order().map(r -> r.value().names(me()) && !r.value().isSwitchover())
+                .orElse(false);
     }
 
     /** A person named this node, or it took the key in a switchover without a named candidate. */
@@ -380,14 +382,12 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return times().longestSleep(settings.loopWait(), settings.retryTimeout());
     }
 
-    
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
-        
+
         boolean kept = action instanceof Action.KeepLeadership;
         Memory last = next.leader().keptLast() == kept
                 ? next
                 : next.with(next.leader().keptLast(kept));
         return Optional.of(new Decision(action, because, last, Pace.sleep(this, action, next, atMost), ""));
     }
-
 }

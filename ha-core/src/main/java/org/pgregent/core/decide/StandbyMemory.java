@@ -1,9 +1,10 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.TaskKind;
 import java.util.Optional;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.TaskKind;
+
 /**
  * Why this node should not be a synchronous standby for now.
  *
@@ -11,7 +12,9 @@ import org.pgregent.core.model.NodeName;
  * @param copyRunsSince its data is a fresh copy, on which PostgreSQL runs
  * @param goal where the leader was at some moment after that; all commits that this node confirmed with its former data lie before it
  */
-public record StandbyMemory(Optional<Long> leavingSince, Optional<Long> copyRunsSince, Optional<PromotionMemory.Place> goal) implements Memory.Part {
+public record StandbyMemory(
+        Optional<Long> leavingSince, Optional<Long> copyRunsSince, Optional<PromotionMemory.Place> goal)
+        implements Memory.Part {
 
     static final StandbyMemory NONE = new StandbyMemory(Optional.empty(), Optional.empty(), Optional.empty());
 
@@ -20,8 +23,11 @@ public record StandbyMemory(Optional<Long> leavingSince, Optional<Long> copyRuns
             return NONE;
         }
         Optional<Long> now = Optional.of(s.now().monotonicNanos());
-        boolean leaves = s.node().shutdownRequested() || s.memory().restart().underWay().isPresent();
-        boolean copyRuns = s.postgres().sync().freshCopy() && s.postgres().isReplica() && !s.node().isRunning(TaskKind.REINITIALIZE);
+        boolean leaves =
+                s.node().shutdownRequested() || s.memory().restart().underWay().isPresent();
+        boolean copyRuns = s.postgres().sync().freshCopy()
+                && s.postgres().isReplica()
+                && !s.node().isRunning(TaskKind.REINITIALIZE);
         Optional<Long> since = copyRuns ? copyRunsSince.or(() -> now) : Optional.empty();
         return new StandbyMemory(
                 leaves ? leavingSince.or(() -> now) : Optional.empty(),

@@ -30,7 +30,8 @@ public record StoreMemory(
         Optional<Long> leaderlessSince,
         Optional<NodeName> lastLeader,
         boolean ledWithoutStatus,
-        Optional<IdleClaim> idleClaim) implements Memory.Part {
+        Optional<IdleClaim> idleClaim)
+        implements Memory.Part {
 
     /** An empty initialize key. */
     public record IdleClaim(String version, long sinceNanos) {}

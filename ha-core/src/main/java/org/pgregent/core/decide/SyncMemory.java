@@ -1,17 +1,18 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.Versioned;
-import org.pgregent.core.model.Lsn;
-import java.util.Optional;
-import org.pgregent.core.model.PostgresView;
-import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.model.StandbyNames;
-import java.util.Set;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
+import org.pgregent.core.model.Versioned;
+
 /**
  * A leader's progress with synchronous replication. It ends with the leader key.
  *
@@ -28,9 +29,11 @@ public record SyncMemory(
         Optional<Names> names,
         Optional<Long> primarySince,
         long changedNanos,
-        Map<String, Long> misused) implements Memory.Part {
+        Map<String, Long> misused)
+        implements Memory.Part {
 
-    static final SyncMemory NONE = new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of());
+    static final SyncMemory NONE =
+            new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of());
 
     /** How far PostgreSQL is with new names. */
     public enum Phase {
@@ -46,24 +49,35 @@ public record SyncMemory(
      * @param markers by the pid of each WAL sender: the primary's position when it was first seen with the names in force. All commits
      *     under former names lie before it
      */
-    public record Names(StandbyNames value, Optional<String> postmaster, Phase phase, boolean commitsWait, Map<Integer, Lsn> markers) {
+    public record Names(
+            StandbyNames value,
+            Optional<String> postmaster,
+            Phase phase,
+            boolean commitsWait,
+            Map<Integer, Lsn> markers) {
 
         private Optional<Names> updated(Situation s) {
             PostgresView pg = s.postgres();
-            Optional<TaskKind> done = s.justEnded().filter(task -> task.phase() == TaskView.Phase.DONE).map(TaskView::kind);
+            Optional<TaskKind> done = s.justEnded()
+                    .filter(task -> task.phase() == TaskView.Phase.DONE)
+                    .map(TaskView::kind);
             Phase now = phase;
             if (done.equals(Optional.of(TaskKind.SET_STANDBY_NAMES))) {
                 now = Phase.SET;
             } else if (done.equals(Optional.of(TaskKind.AWAIT_STANDBY_NAMES)) && phase == Phase.SET) {
                 now = Phase.IN_FORCE;
             }
-            boolean changedByHand = now != Phase.ASKED && pg.role().isPresent() && !pg.sync().names().equals(value);
+            boolean changedByHand = now != Phase.ASKED
+                    && pg.role().isPresent()
+                    && !pg.sync().names().equals(value);
             if (changedByHand || !pg.postmasterId().equals(postmaster)) {
                 return Optional.empty();
             }
             Map<Integer, Lsn> next = new TreeMap<>();
             if (now == Phase.IN_FORCE) {
-                pg.wal().written().ifPresent(end -> pg.sync().senders().forEach(sender -> next.put(sender.pid(), markers.getOrDefault(sender.pid(), end))));
+                pg.wal().written().ifPresent(end -> pg.sync()
+                        .senders()
+                        .forEach(sender -> next.put(sender.pid(), markers.getOrDefault(sender.pid(), end))));
             }
             return Optional.of(new Names(value, postmaster, now, commitsWait || now == Phase.IN_FORCE, next));
         }
@@ -74,7 +88,8 @@ public record SyncMemory(
             return NONE;
         }
         long now = s.now().monotonicNanos();
-        boolean first = leadsSince.isEmpty() || !s.memory().leader().lease().equals(s.lease().id());
+        boolean first = leadsSince.isEmpty()
+                || !s.memory().leader().lease().equals(s.lease().id());
         if (first) {
             Optional<Long> primary = Optional.of(now).filter(at -> s.postgres().isPrimary());
             return new SyncMemory(Optional.of(now), version(s), Optional.empty(), primary, now, misused);
@@ -82,7 +97,13 @@ public record SyncMemory(
         Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
         Map<String, Long> lately = new TreeMap<>(misused);
         lately.values().removeIf(at -> s.now().since(at).compareTo(s.settings().ttl()) > 0);
-        return new SyncMemory(leadsSince, openVersion, names.flatMap(known -> known.updated(s)), primary, primary.equals(primarySince) ? changedNanos : now, lately);
+        return new SyncMemory(
+                leadsSince,
+                openVersion,
+                names.flatMap(known -> known.updated(s)),
+                primary,
+                primary.equals(primarySince) ? changedNanos : now,
+                lately);
     }
 
     private static Optional<String> version(Situation s) {
@@ -95,11 +116,15 @@ public record SyncMemory(
     }
 
     public boolean isNewPrimary(Situation s) {
-        return primarySince.filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0).isPresent();
+        return primarySince
+                .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
+                .isPresent();
     }
 
     public boolean has(StandbyNames value, Phase atLeast) {
-        return names.filter(known -> known.value().equals(value) && known.phase().compareTo(atLeast) >= 0).isPresent();
+        return names.filter(
+                        known -> known.value().equals(value) && known.phase().compareTo(atLeast) >= 0)
+                .isPresent();
     }
 
     public boolean commitsWait() {
@@ -110,17 +135,26 @@ public record SyncMemory(
     public Set<String> caughtUp(Situation s) {
         Map<Integer, Lsn> markers = names.map(Names::markers).orElse(Map.of());
         return StandbyNames.setOf(s.postgres().sync().senders().stream()
-                .filter(sender -> markers.containsKey(sender.pid()) && !markers.get(sender.pid()).isAfter(sender.flushed()))
+                .filter(sender -> markers.containsKey(sender.pid())
+                        && !markers.get(sender.pid()).isAfter(sender.flushed()))
                 .map(SyncState.Sender::name));
     }
 
     public SyncMemory writingKey(Situation s) {
-        return new SyncMemory(leadsSince, version(s), names, primarySince, s.now().monotonicNanos(), misused);
+        return new SyncMemory(
+                leadsSince, version(s), names, primarySince, s.now().monotonicNanos(), misused);
     }
 
     public SyncMemory setting(Situation s, StandbyNames value) {
-        Names asked = new Names(value, s.postgres().postmasterId(), Phase.ASKED, commitsWait() && !value.isEmpty(), Map.of());
-        return new SyncMemory(leadsSince, openVersion, Optional.of(asked), primarySince, s.now().monotonicNanos(), misused);
+        Names asked =
+                new Names(value, s.postgres().postmasterId(), Phase.ASKED, commitsWait() && !value.isEmpty(), Map.of());
+        return new SyncMemory(
+                leadsSince,
+                openVersion,
+                Optional.of(asked),
+                primarySince,
+                s.now().monotonicNanos(),
+                misused);
     }
 
     public SyncMemory misusing(Situation s, NodeName member) {

@@ -42,7 +42,8 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
         }
         if (s.iLead() && s.memory().leader().lease().isEmpty()) {
             // These are tried again for each leader key.
-            next.remove(TaskKind.PRE_PROMOTE); next.keySet().removeIf(TaskKind::isOfSynchronousMode);
+            next.remove(TaskKind.PRE_PROMOTE);
+            next.keySet().removeIf(TaskKind::isOfSynchronousMode);
         }
         Optional<TaskView> ended = s.justEnded();
         ended.ifPresent(task -> note(task, s, next));

@@ -1,12 +1,11 @@
 package org.pgregent.core.model;
 
-import java.util.stream.Stream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ProgramOptions.Program;
 
 /**
@@ -17,8 +16,6 @@ final class DynamicChecks {
 
     /** If one of these keys has an unusable value, the whole new document is refused, because the wish behind it is unknown. */
     private static final List<String> TIMERS = List.of("ttl", "loop_wait", "retry_timeout");
-
-    
 
     private static final List<String> BOOLEANS =
             List.of("pause", "check_timeline", "failsafe_mode", "synchronous_mode_strict");
@@ -57,7 +54,7 @@ final class DynamicChecks {
 
     static List<String> warnings(DynamicConfig config) {
         List<String> warnings = new ArrayList<>();
-        
+
         booleans(config.document(), "", BOOLEANS, warnings);
         booleans(config.section("postgresql"), "postgresql.", POSTGRESQL_BOOLEANS, warnings);
         Object mode = config.document().get("synchronous_mode");
@@ -122,7 +119,8 @@ final class DynamicChecks {
     /** Keys whose meaning cannot be honoured yet and must not be passed over. */
     static List<String> unsupported(DynamicConfig config) {
         List<String> found = new ArrayList<>();
-        if (isStandbyCluster(config)) { found.add("standby_cluster");
+        if (isStandbyCluster(config)) {
+            found.add("standby_cluster");
         }
         found.addAll(PermanentSlots.of(config).unsupported());
         return found;

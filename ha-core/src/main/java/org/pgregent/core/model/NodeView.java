@@ -89,7 +89,21 @@ public record NodeView(
     }
 
     public NodeView with(Tags otherTags, PostgresView otherPostgres) {
-        return new NodeView(name, otherTags, bootstrap, otherPostgres, lease, guard, task, peers, promotionAsked, claim, shutdownRequested, orders, membership, failsafe);
+        return new NodeView(
+                name,
+                otherTags,
+                bootstrap,
+                otherPostgres,
+                lease,
+                guard,
+                task,
+                peers,
+                promotionAsked,
+                claim,
+                shutdownRequested,
+                orders,
+                membership,
+                failsafe);
     }
 
     public Optional<TaskView> runningTask() {

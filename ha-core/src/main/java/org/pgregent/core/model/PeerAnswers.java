@@ -49,15 +49,18 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
             Optional<Timeline> timeline,
             Tags tags,
             boolean watchdogFailed,
-            boolean down, boolean abstains) {
+            boolean down,
+            boolean abstains) {
 
         public static PeerAnswer unreachable(NodeName name) {
-            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, false, false);
+            return new PeerAnswer(
+                    name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, false, false);
         }
 
         /** Its agent answers, and says that no PostgreSQL runs there. */
         public static PeerAnswer down(NodeName name) {
-            return new PeerAnswer(name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, true, false);
+            return new PeerAnswer(
+                    name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, true, false);
         }
     }
 }

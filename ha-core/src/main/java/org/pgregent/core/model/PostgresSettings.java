@@ -16,7 +16,11 @@ import java.util.TreeMap;
  * @param hba lines of pg_hba.conf, empty if the configuration does not give any
  * @param synchronous present if the agent manages {@code synchronous_standby_names}; a value of the user is left out then
  */
-public record PostgresSettings(SortedMap<String, String> parameters, Map<String, Object> dynamic, List<String> hba, Optional<Synchronous> synchronous) {
+public record PostgresSettings(
+        SortedMap<String, String> parameters,
+        Map<String, Object> dynamic,
+        List<String> hba,
+        Optional<Synchronous> synchronous) {
 
     /**
      * @param names for a primary whose file has none; a standby gets none
@@ -33,7 +37,6 @@ public record PostgresSettings(SortedMap<String, String> parameters, Map<String,
             return standby ? StandbyNames.NONE : inFile.isEmpty() ? names : inFile;
         }
     }
-
 
     public static final PostgresSettings NONE = new PostgresSettings(new TreeMap<>(), Map.of(), List.of());
 
@@ -71,6 +74,7 @@ public record PostgresSettings(SortedMap<String, String> parameters, Map<String,
 
     /** The same text for the same settings, whatever the names of the synchronous standbys are. */
     public String fingerprint() {
-        return Integer.toHexString((parameters + "|" + new TreeMap<>(dynamic) + "|" + hba).hashCode()) + (synchronous.isPresent() ? "s" : "");
+        return Integer.toHexString((parameters + "|" + new TreeMap<>(dynamic) + "|" + hba).hashCode())
+                + (synchronous.isPresent() ? "s" : "");
     }
 }

@@ -46,7 +46,8 @@ public record PostgresView(
         Map<String, PendingRestart> pendingRestart,
         Optional<String> configuration,
         Optional<Instant> postmasterStart,
-        OptionalInt serverVersion, SyncState sync,
+        OptionalInt serverVersion,
+        SyncState sync,
         Optional<String> trouble) {
 
     /** What the data folder is good for. */
@@ -269,7 +270,8 @@ public record PostgresView(
                 Map.of(),
                 Optional.empty(),
                 Optional.empty(),
-                OptionalInt.empty(), SyncState.NONE,
+                OptionalInt.empty(),
+                SyncState.NONE,
                 Optional.empty());
     }
 

@@ -39,7 +39,8 @@ public record Settings(
         PermanentSlots permanentSlots,
         List<Map<?, ?>> ignoreSlots,
         Duration primaryRaceBackoff,
-        SyncSettings sync, List<String> unsupported,
+        SyncSettings sync,
+        List<String> unsupported,
         PostgresSettings postgres,
         List<String> warnings) {
 
@@ -149,13 +150,15 @@ public record Settings(
                     PermanentSlots.of(config),
                     ignoreSlots(),
                     Duration.ofSeconds(within("primary_race_backoff", 0, 0, MOST_SECONDS)),
-                    sync(), DynamicChecks.unsupported(config),
+                    sync(),
+                    DynamicChecks.unsupported(config),
                     postgres(),
                     warnings);
         }
 
         private SyncSettings sync() {
-            String stopTimeout = document.containsKey("primary_stop_timeout") ? "primary_stop_timeout" : "master_stop_timeout";
+            String stopTimeout =
+                    document.containsKey("primary_stop_timeout") ? "primary_stop_timeout" : "master_stop_timeout";
             return new SyncSettings(
                     // A standby cluster has no commits of its own.
                     DynamicChecks.isStandbyCluster(config) ? SyncSettings.Mode.OFF : SyncSettings.Mode.of(config),

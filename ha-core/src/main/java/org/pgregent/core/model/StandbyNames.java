@@ -1,13 +1,14 @@
 package org.pgregent.core.model;
 
-import java.util.SortedSet;
-import java.util.Set;
-import java.util.regex.Pattern;
-import java.util.TreeSet;
 import java.util.Collections;
-import java.util.stream.Stream;
+import java.util.Set;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
 /**
  * PostgreSQL's {@code synchronous_standby_names}: each commit waits for {@code count} of these standbys.
  *
@@ -46,7 +47,8 @@ public record StandbyNames(int count, SortedSet<String> standbys, boolean any) {
         boolean hasCount = counted.matches();
         Stream<String> names = NAME.matcher(hasCount ? counted.group(3) : text)
                 .results()
-                .map(name -> name.group(1) == null ? name.group() : name.group(1).replace("\"\"", "\""));
+                .map(name ->
+                        name.group(1) == null ? name.group() : name.group(1).replace("\"\"", "\""));
         return new StandbyNames(
                 hasCount ? Integer.parseInt(counted.group(2)) : 1,
                 setOf(names.filter(name -> !name.equals(PLACEHOLDER))),

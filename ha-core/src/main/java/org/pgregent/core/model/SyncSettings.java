@@ -2,6 +2,7 @@ package org.pgregent.core.model;
 
 import java.time.Duration;
 import java.util.Optional;
+
 /**
  * The dynamic configuration of synchronous replication.
  *
@@ -20,7 +21,9 @@ public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximu
 
         public static Mode of(DynamicConfig config) {
             String word = String.valueOf(config.document().get("synchronous_mode"));
-            return word.equalsIgnoreCase("quorum") ? QUORUM : Conversions.bool(word).orElse(false) ? ON : OFF;
+            return word.equalsIgnoreCase("quorum")
+                    ? QUORUM
+                    : Conversions.bool(word).orElse(false) ? ON : OFF;
         }
 
         /** The role of a voter in the REST interface. */

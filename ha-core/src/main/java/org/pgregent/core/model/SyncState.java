@@ -1,7 +1,8 @@
 package org.pgregent.core.model;
 
-import java.util.Optional;
 import java.util.List;
+import java.util.Optional;
+
 /**
  * The part of a look at PostgreSQL that synchronous replication needs.
  *
@@ -13,7 +14,12 @@ import java.util.List;
  * @param understates this standby may have more WAL than it tells: it has not replayed its own since its start, or cannot tell its timeline
  */
 public record SyncState(
-        StandbyNames names, List<Sender> senders, int waitingCommits, boolean clientsHeld, boolean freshCopy, boolean understates) {
+        StandbyNames names,
+        List<Sender> senders,
+        int waitingCommits,
+        boolean clientsHeld,
+        boolean freshCopy,
+        boolean understates) {
 
     public static final SyncState NONE = new SyncState(StandbyNames.NONE, List.of(), 0, false, false, false);
 

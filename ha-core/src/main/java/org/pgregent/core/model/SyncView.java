@@ -1,16 +1,17 @@
 package org.pgregent.core.model;
 
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
+import java.util.Arrays;
 import java.util.Comparator;
-import java.util.Map;
-import java.util.stream.Collectors;
 import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
-import java.util.Arrays;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
 /**
  * The key {@code sync}. Its members are the leader and the voters. The leader has every acknowledged commit, and so has one node in
  * each group of {@code quorum} + 1 members.
@@ -50,7 +51,11 @@ public record SyncView(Optional<String> leader, int quorum, SortedSet<String> vo
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("leader", leader.orElse(null));
         fields.put("quorum", quorum);
-        fields.put("sync_standby", voters.isEmpty() ? null : voters.stream().sorted(Comparator.naturalOrder()).collect(Collectors.joining(",")));
+        fields.put(
+                "sync_standby",
+                voters.isEmpty()
+                        ? null
+                        : voters.stream().sorted(Comparator.naturalOrder()).collect(Collectors.joining(",")));
         return fields;
     }
 
@@ -87,7 +92,8 @@ public record SyncView(Optional<String> leader, int quorum, SortedSet<String> vo
 
     /** The key of a new leader. All members stay, so that they can replace it if it dies during its promotion. */
     public SyncView claimedBy(NodeName next) {
-        Stream<String> others = Stream.concat(leader.stream(), voters.stream()).filter(name -> !name.equalsIgnoreCase(next.value()));
+        Stream<String> others =
+                Stream.concat(leader.stream(), voters.stream()).filter(name -> !name.equalsIgnoreCase(next.value()));
         return new SyncView(Optional.of(next.value()), quorum, StandbyNames.setOf(others));
     }
 

@@ -54,7 +54,10 @@ public enum TaskKind {
     /** Passes beside a PostgreSQL that goes on as it is. */
     public boolean leavesItRunning() {
         return switch (this) {
-            case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true; default -> isOfSynchronousMode(); }; }
+            case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
+            default -> isOfSynchronousMode();
+        };
+    }
 
     /** Commits may wait for such a task. */
     public boolean isOfSynchronousMode() {

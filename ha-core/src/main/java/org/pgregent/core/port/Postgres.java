@@ -1,12 +1,12 @@
 package org.pgregent.core.port;
 
-import java.util.List;
-import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
@@ -141,7 +141,8 @@ public interface Postgres {
      *
      * @param wereEmpty then the checkpointer has to read them, too, because it tells the sessions that they must wait
      */
-    void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException;
+    void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
+            throws PostgresException, InterruptedException;
 
     /** Ends the refusal of new sessions with which a primary begins in strict mode. */
     void admitClients(Duration timeout) throws PostgresException, InterruptedException;

@@ -1,9 +1,9 @@
 package org.pgregent.core.race;
 
-import org.pgregent.core.model.NodeName;
 import java.util.Optional;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Tags;
@@ -17,12 +17,20 @@ import org.pgregent.core.model.Timeline;
  * @param freshCopy its data was copied anew and has not caught up; only the node itself knows that
  */
 public record Candidate(
-        NodeName name, boolean answers, boolean guarded, boolean freshCopy, Tags tags, Optional<Timeline> timeline, Optional<Lsn> position) {
+        NodeName name,
+        boolean answers,
+        boolean guarded,
+        boolean freshCopy,
+        Tags tags,
+        Optional<Timeline> timeline,
+        Optional<Lsn> position) {
 
     public static Candidate of(NodeView node) {
         return new Candidate(
-                node.name(), true,
-                node.guard().allowsLeading(), node.postgres().sync().freshCopy(),
+                node.name(),
+                true,
+                node.guard().allowsLeading(),
+                node.postgres().sync().freshCopy(),
                 node.tags(),
                 node.postgres().wal().timeline(),
                 node.postgres().wal().position());
@@ -30,7 +38,13 @@ public record Candidate(
 
     public static Candidate of(PeerAnswer answer) {
         return new Candidate(
-                answer.name(), answer.reachable(), !answer.watchdogFailed(), false, answer.tags(), answer.timeline(), answer.position());
+                answer.name(),
+                answer.reachable(),
+                !answer.watchdogFailed(),
+                false,
+                answer.tags(),
+                answer.timeline(),
+                answer.position());
     }
 
     public static Candidate of(MemberView member) {

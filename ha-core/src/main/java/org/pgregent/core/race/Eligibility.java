@@ -1,16 +1,16 @@
 package org.pgregent.core.race;
 
-import org.pgregent.core.model.SyncView;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.race.Objection.Clause;
 
 /**
  * Why one node, taken by itself, may not lead. An election, an order by hand, a hand-over, the second look before a promotion, the REST
- * interface and {@code regentctl explain} ask here; {@link Race} then compares the nodes that may. 
+ * interface and {@code regentctl explain} ask here; {@link Race} then compares the nodes that may.
  */
 public final class Eligibility {
 
@@ -19,7 +19,8 @@ public final class Eligibility {
     /** All clauses. */
     public static Optional<Objection> objection(Candidate candidate, ClusterView cluster, Settings settings) {
         return unavailable(candidate)
-                .or(() -> asynchronous(candidate, cluster, settings)).or(() -> misplaced(candidate, cluster, settings))
+                .or(() -> asynchronous(candidate, cluster, settings))
+                .or(() -> misplaced(candidate, cluster, settings))
                 .or(() -> lagging(candidate, cluster, settings));
     }
 
@@ -40,15 +41,23 @@ public final class Eligibility {
     public static Optional<Objection> asynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         Optional<SyncView> sync = cluster.bindingSync(settings);
         if (sync.isPresent() && !settings.sync().isQuorum() && !sync.get().isMember(candidate.name())) {
-            return objection(Clause.NOT_SYNCHRONOUS, "I am not a synchronous standby" + Votes.remedy(sync.get()), "not a synchronous standby");
+            return objection(
+                    Clause.NOT_SYNCHRONOUS,
+                    "I am not a synchronous standby" + Votes.remedy(sync.get()),
+                    "not a synchronous standby");
         }
         return sync.filter(key -> candidate.freshCopy())
-                .flatMap(key -> objection(Clause.FRESH_COPY, "my data was copied anew and has not caught up with a leader" + Votes.remedy(key), "a fresh copy"));
+                .flatMap(key -> objection(
+                        Clause.FRESH_COPY,
+                        "my data was copied anew and has not caught up with a leader" + Votes.remedy(key),
+                        "a fresh copy"));
     }
 
     /** The key sync proves more than lag and timeline can: WAL that such a node lacks after an election was never acknowledged. */
     private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
-        return cluster.bindingSync(settings).filter(sync -> sync.isMember(candidate.name())).isPresent();
+        return cluster.bindingSync(settings)
+                .filter(sync -> sync.isMember(candidate.name()))
+                .isPresent();
     }
 
     /** A node that does not know where it is, or that missed the last switch of timelines, never leads: not by order either. */

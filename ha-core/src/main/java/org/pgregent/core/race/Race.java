@@ -34,7 +34,8 @@ public final class Race {
                 () -> wait(FormerPrimary.stillSendsWal(s), SOON),
                 () -> unanswered(s, leaderlessSince(s), Duration.ofMillis(200)),
                 () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)),
-                () -> lostTo(better(s, name -> false)), () -> lostTo(Votes.lacking(s)));
+                () -> lostTo(better(s, name -> false)),
+                () -> lostTo(Votes.lacking(s)));
     }
 
     /** No node leads, and a person ordered a switchover or failover. Every node asks this, also the candidate that the order names. */
@@ -161,7 +162,11 @@ public final class Race {
      */
     public static boolean isRival(Situation s, PeerAnswer peer) {
         return Eligibility.unavailable(Candidate.of(peer)).isEmpty()
-                && s.sync().map(sync -> sync.isVoter(peer.name()) && !peer.abstains() && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.canBeHad(s, sync))).orElse(true);
+                && s.sync()
+                        .map(sync -> sync.isVoter(peer.name())
+                                && !peer.abstains()
+                                && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.canBeHad(s, sync)))
+                        .orElse(true);
     }
 
     /** Why this member should rather lead than this node, if it should. */

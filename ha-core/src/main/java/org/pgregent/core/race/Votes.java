@@ -1,13 +1,13 @@
 package org.pgregent.core.race;
 
-import org.pgregent.core.model.Timeline;
-import java.util.Optional;
-import org.pgregent.core.model.SyncView;
-import org.pgregent.core.model.NodeName;
 import java.util.List;
-import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import java.util.Optional;
 import org.pgregent.core.decide.PromotionMemory.Place;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.Timeline;
 
 /**
  * Quorum commit. Example: n1 waited for one of n2 and n3, and died. n2 may lead only if n3 answers that it is not ahead, because
@@ -18,26 +18,36 @@ final class Votes {
     private Votes() {}
 
     static int needed(Situation s) {
-        return s.sync().map(sync -> Math.max(sync.votesNeededBy(s.me()), patroniLedSince(s) ? sync.quorum() : 0)).orElse(0); }
+        return s.sync()
+                .map(sync -> Math.max(sync.votesNeededBy(s.me()), patroniLedSince(s) ? sync.quorum() : 0))
+                .orElse(0);
+    }
 
     /** In quorum mode Patroni promotes before it writes the key sync, so the leader named there may lack commits. */
     private static boolean patroniLedSince(Situation s) {
-        Optional<Timeline> ours = s.cluster().status().flatMap(status -> status.value().timeline());
+        Optional<Timeline> ours =
+                s.cluster().status().flatMap(status -> status.value().timeline());
         return s.behindTheClusterTimeline() && !ours.equals(s.cluster().lastTimelineTaken());
     }
 
     /** Enough voters answer to elect one of them, together with this node. */
     static boolean canBeHad(Situation s, SyncView sync) {
-        long voters = s.node().peers().answers().stream().filter(answer -> sync.isVoter(answer.name()) && answer.reachable() && !answer.abstains()).count();
+        long voters = s.node().peers().answers().stream()
+                .filter(answer -> sync.isVoter(answer.name()) && answer.reachable() && !answer.abstains())
+                .count();
         return voters >= sync.quorum();
     }
 
     /** Why the members' answers are not enough; empty if they are. */
     static Optional<String> lacking(Situation s) {
-        List<NodeName> votes = s.node().peers().answers().stream().filter(answer -> Race.others(s).contains(answer.name()) && isVote(s, answer)).map(PeerAnswer::name).toList();
+        List<NodeName> votes = s.node().peers().answers().stream()
+                .filter(answer -> Race.others(s).contains(answer.name()) && isVote(s, answer))
+                .map(PeerAnswer::name)
+                .toList();
         return s.sync()
                 .filter(sync -> votes.size() < needed(s))
-                .map(sync -> "Quorum requirement %d can not be reached, I have the votes of %s%s".formatted(needed(s), votes, remedy(sync)));
+                .map(sync -> "Quorum requirement %d can not be reached, I have the votes of %s%s"
+                        .formatted(needed(s), votes, remedy(sync)));
     }
 
     private static boolean isVote(Situation s, PeerAnswer answer) {
@@ -50,6 +60,7 @@ final class Votes {
     }
 
     static String remedy(SyncView sync) {
-        return ", so I may lack acknowledged commits. Start the members of the key sync (%s), or accept the loss: regentctl failover".formatted(sync);
+        return ", so I may lack acknowledged commits. Start the members of the key sync (%s), or accept the loss: regentctl failover"
+                .formatted(sync);
     }
 }

@@ -7,8 +7,6 @@ import org.pgregent.core.decide.PromotionMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.core.race.Candidate;
-import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
@@ -68,12 +66,14 @@ final class BeforePromotion {
                 .orElseGet(() -> new PromotionMemory.Check(s.isAskedToLead() ? Optional.empty() : s.place(), false));
     }
 
-    
-
     /** A member that did not answer during the race may be back by now. */
     private static Optional<String> ahead(Situation s, PromotionMemory.Place mine) {
         return s.node().peers().answers().stream()
-                .filter(a -> Race.isRival(s, a)).filter(a -> PromotionMemory.Place.of(a.timeline(), a.position()).filter(theirs -> theirs.isAheadOf(mine)).isPresent()).findFirst()
+                .filter(a -> Race.isRival(s, a))
+                .filter(a -> PromotionMemory.Place.of(a.timeline(), a.position())
+                        .filter(theirs -> theirs.isAheadOf(mine))
+                        .isPresent())
+                .findFirst()
                 .map(a -> "%s is further than I was before the restart".formatted(a.name()));
     }
 

@@ -5,20 +5,14 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.StoreMemory;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
-import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.ReplicaMethod;
-import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Upstream;
-import org.pgregent.core.model.Versioned;
-import org.pgregent.core.race.FormerPrimary;
 
 /** The data folder and the initialize key: a new cluster, or a new member. */
 final class Bootstrap {
@@ -265,5 +259,4 @@ final class Bootstrap {
         }
         return Optional.empty();
     }
-
 }

@@ -117,7 +117,8 @@ final class Candidacy {
         if (request.isFrom(s.me())) {
             Optional<PeerAnswer> fit = s.node().peers().answers().stream()
                     .filter(a -> limitation(a).isEmpty()
-                            && !request.names(a.name()) && s.syncAdmits(a.name())
+                            && !request.names(a.name())
+                            && s.syncAdmits(a.name())
                             && a.timeline().equals(s.postgres().wal().timeline())
                             && hasAll(s, a.position()))
                     .findFirst();

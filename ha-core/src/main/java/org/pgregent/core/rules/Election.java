@@ -1,6 +1,5 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.SyncSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -8,6 +7,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Race;
@@ -32,7 +32,10 @@ final class Election {
             String why = "My timeline %s is behind last known cluster timeline %s"
                     .formatted(
                             s.postgres().wal().timeline().orElseThrow(),
-                            (s.behindTheClusterTimeline() ? s.cluster().timeline() : s.cluster().lastTimelineTaken()).orElseThrow());
+                            (s.behindTheClusterTimeline()
+                                            ? s.cluster().timeline()
+                                            : s.cluster().lastTimelineTaken())
+                                    .orElseThrow());
             return s.paused() ? s.waitBecause(why) : s.start(new Action.StopPostgres(true), "demoting self: " + why);
         }
         if (!s.leaseHasTime()) {
@@ -50,7 +53,9 @@ final class Election {
     /** Example: n2 was promoted, acknowledged commits, and died before it wrote the history key. A person starts n1 as primary. */
     private static boolean anotherClaimedSync(Situation s) {
         return s.sync().filter(sync -> !sync.isLeader(s.me())).isPresent()
-                && s.place().flatMap(mine -> s.cluster().lastTimelineTaken().filter(mine.timeline()::isBefore)).isPresent();
+                && s.place()
+                        .flatMap(mine -> s.cluster().lastTimelineTaken().filter(mine.timeline()::isBefore))
+                        .isPresent();
     }
 
     static Optional<Decision> notAllowed(Situation s) {
@@ -69,9 +74,12 @@ final class Election {
                     "not racing for leadership: %s in the dynamic configuration cannot be honoured by this version"
                             .formatted(String.join(", ", s.settings().unsupported())));
         }
-        boolean modeUnknown = s.cluster().syncMode() != SyncSettings.Mode.OFF && s.cluster().activeSync().isPresent() && s.sync().isEmpty();
+        boolean modeUnknown = s.cluster().syncMode() != SyncSettings.Mode.OFF
+                && s.cluster().activeSync().isPresent()
+                && s.sync().isEmpty();
         if (modeUnknown && !s.postgres().isPrimary()) {
-            return s.waitBecause("not racing for leadership: the cluster's configuration has synchronous_mode, and cannot be used here: correct it as the log says");
+            return s.waitBecause(
+                    "not racing for leadership: the cluster's configuration has synchronous_mode, and cannot be used here: correct it as the log says");
         }
         if (s.node().tags().noFailover() && !s.postgres().isPrimary()) {
             return s.waitBecause("following a different leader because I am not allowed to promote");

@@ -1,10 +1,9 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.StandbyNames;
-import java.util.Set;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Stream;
@@ -16,6 +15,7 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 
@@ -52,7 +52,11 @@ final class FailsafeLeader {
         boolean there =
                 wanted.equals(s.cluster().failsafeMap()) && key.triedNanos().isEmpty() && (key.settled() || s.paused());
         // The address of an absent voter is not known, and a first key without it would bar it.
-        boolean lacksVoter = version.isEmpty() && s.sync().isPresent() && !(s.memory().sync().isSettled(s) && StandbyNames.setOf(wanted.apiUrls().keySet().stream()).containsAll(membersOfSync(s)));
+        boolean lacksVoter = version.isEmpty()
+                && s.sync().isPresent()
+                && !(s.memory().sync().isSettled(s)
+                        && StandbyNames.setOf(wanted.apiUrls().keySet().stream())
+                                .containsAll(membersOfSync(s)));
         return there || lacksVoter || !wanted.names(s.me())
                 ? Optional.empty()
                 : s.then(
@@ -76,8 +80,9 @@ final class FailsafeLeader {
                 .orElse(false);
         SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
         // A write of the key sync that got no answer may still add a member.
-boolean keepAll = justBack || s.sync().isPresent() && !s.memory().sync().isSettled(s);
-Set<String> inSync = membersOfSync(s); urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
+        boolean keepAll = justBack || s.sync().isPresent() && !s.memory().sync().isSettled(s);
+        Set<String> inSync = membersOfSync(s);
+        urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
         s.cluster().members().forEach(m -> m.apiUrl()
                 .ifPresent(url -> urls.put(m.name().value(), url)));
         return new FailsafeMap(urls);
@@ -85,7 +90,8 @@ Set<String> inSync = membersOfSync(s); urls.keySet().removeIf(name -> !keepAll &
 
     /** A member of the key sync may be the only one with every commit, so it must stay able to lead. */
     private static Set<String> membersOfSync(Situation s) {
-        return StandbyNames.setOf(s.cluster().activeSync().stream().flatMap(sync -> Stream.concat(sync.leader().stream(), sync.voters().stream())));
+        return StandbyNames.setOf(s.cluster().activeSync().stream()
+                .flatMap(sync -> Stream.concat(sync.leader().stream(), sync.voters().stream())));
     }
 
     /** The store gets one retry_timeout, so that a dead replica and one slow answer of the store do not stop a primary. */

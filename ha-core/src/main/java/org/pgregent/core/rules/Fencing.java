@@ -206,7 +206,10 @@ final class Fencing {
     static Optional<Decision> guardLost(Situation s) {
         boolean leads =
                 s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists();
-        if (leads && s.node().guard().watchdogFailed()) { return RequiredWatchdog.giveUpTheLead(s); } if (s.node().guard().alive() || !leads) {
+        if (leads && s.node().guard().watchdogFailed()) {
+            return RequiredWatchdog.giveUpTheLead(s);
+        }
+        if (s.node().guard().alive() || !leads) {
             return Optional.empty();
         }
         if (s.node().isRunning(TaskKind.STOP)) {

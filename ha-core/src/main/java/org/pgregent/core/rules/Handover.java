@@ -1,6 +1,5 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.SyncView;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -16,6 +15,7 @@ import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 
@@ -62,7 +62,9 @@ final class Handover {
             return ask(s, request, candidates, s.memory());
         }
         int quorum = s.sync().map(SyncView::quorum).orElse(0);
-        long fit = candidates.stream().filter(name -> Successor.unfit(s, Successor.answer(s, name)).isEmpty()).count();
+        long fit = candidates.stream()
+                .filter(name -> Successor.unfit(s, Successor.answer(s, name)).isEmpty())
+                .count();
         if (request.candidate().isEmpty() && quorum > 0 && fit <= quorum) {
             return clear(s, notPossible(request, "Quorum requirement %d can not be reached".formatted(quorum)));
         }
@@ -210,7 +212,9 @@ final class Handover {
         }
         Optional<Control> end = Successor.end(s, handover);
         if (end.isEmpty()) {
-            return stopping ? Optional.empty() : Successor.afterStopTimeout(s).or(() -> takeBack(s, "PostgreSQL did not end cleanly"));
+            return stopping
+                    ? Optional.empty()
+                    : Successor.afterStopTimeout(s).or(() -> takeBack(s, "PostgreSQL did not end cleanly"));
         }
         Optional<FailoverRequest> request = s.order()
                 .filter(r -> r.version().equals(handover.get().version()))

@@ -72,7 +72,10 @@ final class Promotion {
                 && !s.memory().promotion().allowed()) {
             return s.start(new Action.PrePromote(), "asking the pre-promote script before the promotion");
         }
-        Optional<Decision> preparing = SyncLeader.beforePromotion(s).or(() -> takeNextTimeline(s)); if (preparing.isPresent()) { return preparing; }
+        Optional<Decision> preparing = SyncLeader.beforePromotion(s).or(() -> takeNextTimeline(s));
+        if (preparing.isPresent()) {
+            return preparing;
+        }
         Optional<org.pgregent.core.model.Lsn> last = s.cluster().optime();
         String behind = last.flatMap(l -> s.postgres().wal().position().map(mine -> mine.behind(l)))
                 .map(bytes -> ", %d bytes behind the last known position of the former leader".formatted(bytes))

@@ -288,7 +288,12 @@ final class Recovery {
                 ? s.waitBecause(
                         "failed to start postgres" + s.lastFailure(TaskKind.START_REPLICA), Duration.ofSeconds(1))
                 : s.start(
-// In failsafe mode the primary goes on without the leader key, and its commits may wait for this node.
-new Action.StartReplica(s.postgres().upstream().filter(former -> !s.node().failsafe().acceptances().isEmpty())), "starting as a secondary" + s.lastFailure(TaskKind.START_REPLICA));
+                        // In failsafe mode the primary goes on without the leader key, and its commits may wait for
+                        // this node.
+                        new Action.StartReplica(s.postgres()
+                                .upstream()
+                                .filter(former ->
+                                        !s.node().failsafe().acceptances().isEmpty())),
+                        "starting as a secondary" + s.lastFailure(TaskKind.START_REPLICA));
     }
 }

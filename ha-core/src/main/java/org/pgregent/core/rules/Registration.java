@@ -1,18 +1,12 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.decide.StoreMemory;
-import org.pgregent.core.model.MemberView;
-import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView.Control;
-import org.pgregent.core.model.PostgresView.DataDir;
-import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -23,9 +17,9 @@ import org.pgregent.core.race.FormerPrimary;
 /** The store has forgotten the cluster, or never knew it, and this node has its data. */
 final class Registration {
 
-private static final Duration SOON = Duration.ofSeconds(1);
+    private static final Duration SOON = Duration.ofSeconds(1);
 
-private Registration() {}
+    private Registration() {}
 
     /**
      * The store has no system identifier, and no node leads. Only a node that belonged to this cluster may speak for it. Example: n2 is a

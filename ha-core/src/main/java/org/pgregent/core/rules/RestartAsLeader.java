@@ -37,7 +37,8 @@ final class RestartAsLeader {
         Duration down =
                 s.now().since(s.memory().leader().brokenSince().orElse(s.now().monotonicNanos()));
         Duration limit = s.settings().primaryStartTimeout();
-        boolean othersThere = s.cluster().members().size() > 1 && s.sync().map(sync -> !sync.voters().isEmpty()).orElse(true);
+        boolean othersThere = s.cluster().members().size() > 1
+                && s.sync().map(sync -> !sync.voters().isEmpty()).orElse(true);
         if (s.postgres().process() == Process.STARTING) {
             return leaderStarting(s, limit.minus(down));
         }
@@ -93,7 +94,8 @@ final class RestartAsLeader {
                 .anyMatch(m -> !m.name().equals(s.me())
                         && m.isRunning()
                         && m.position().isPresent()
-                        && !m.tags().noFailover() && s.syncAdmits(m.name()));
+                        && !m.tags().noFailover()
+                        && s.syncAdmits(m.name()));
     }
 
     /**

@@ -171,11 +171,17 @@ final class Restarts {
     /** Example: the leader has ended, and n1 alone has its last WAL. If n1 restarted now, n2 would win without that WAL. */
     private static boolean isNeededInTheRace(Situation s) {
         Duration race = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
-        return s.postgres().isReplica() && s.memory().store().leaderlessSince().filter(at -> s.now().since(at).compareTo(race) < 0).isPresent();
+        return s.postgres().isReplica()
+                && s.memory()
+                        .store()
+                        .leaderlessSince()
+                        .filter(at -> s.now().since(at).compareTo(race) < 0)
+                        .isPresent();
     }
 
     private static Optional<Decision> stop(Situation s, Restarting restart) {
-        Optional<Decision> needed = SyncStandby.awaitRelease(s, s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())));
+        Optional<Decision> needed =
+                SyncStandby.awaitRelease(s, s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())));
         if (needed.isPresent()) {
             return needed;
         }
@@ -203,7 +209,9 @@ final class Restarts {
         }
         Optional<TaskView> own = s.node()
                 .task()
-                .filter(t -> restart.get().stopping() ? t.kind().restarts() : t.kind() == TaskKind.CHECKPOINT || t.kind().isOfSynchronousMode());
+                .filter(t -> restart.get().stopping()
+                        ? t.kind().restarts()
+                        : t.kind() == TaskKind.CHECKPOINT || t.kind().isOfSynchronousMode());
         if (own.map(TaskView::isRunning).orElse(false)) {
             return Optional.empty();
         }

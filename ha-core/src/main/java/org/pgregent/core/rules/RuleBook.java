@@ -160,7 +160,7 @@ public final class RuleBook {
                     rule("replication slots are created, moved and dropped", Maintenance::slots),
                     rule("a scheduled switchover is waited for", Handover::awaiting),
                     rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby),
-rule("nothing to do", Maintenance::nothing)));
+                    rule("nothing to do", Maintenance::nothing)));
 
     /** All of them, each with its chapter's condition. */
     public static final List<Rule> RULES =

@@ -139,7 +139,10 @@ final class Shutdown {
         }
         Optional<Control> end = Successor.end(s, s.memory().handover().progress());
         if (end.isEmpty()) {
-            return stopping ? Optional.empty() : Successor.afterStopTimeout(s).or(() -> keepTheKey(s, Optional.empty(), "PostgreSQL did not end cleanly"));
+            return stopping
+                    ? Optional.empty()
+                    : Successor.afterStopTimeout(s)
+                            .or(() -> keepTheKey(s, Optional.empty(), "PostgreSQL did not end cleanly"));
         }
         Optional<HandoverMemory.Progress> confirming =
                 s.memory().handover().progress().filter(h -> h.phase() == Phase.CONFIRM);

@@ -1,10 +1,10 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.decide.Decision;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
@@ -47,7 +47,8 @@ final class Successor {
                         && m.apiUrl().isPresent()
                         && !m.tags().noFailover())
                 .map(MemberView::name)
-                .filter(name -> request.candidate().isEmpty() || request.names(name)).filter(name -> s.syncAdmits(name) || request.names(name) && !request.isSwitchover())
+                .filter(name -> request.candidate().isEmpty() || request.names(name))
+                .filter(name -> s.syncAdmits(name) || request.names(name) && !request.isSwitchover())
                 .toList();
     }
 
@@ -134,9 +135,12 @@ final class Successor {
 
     /** PostgreSQL was ended by primary_stop_timeout. Its last WAL is not needed: the key sync tells who has all acknowledged commits. */
     static Optional<Decision> afterStopTimeout(Situation s) {
-        boolean covered = s.settings().sync().stopTimeout().isPresent() && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
+        boolean covered = s.settings().sync().stopTimeout().isPresent()
+                && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
         return covered
-                ? s.then(new Action.ReleaseLeadership(Optional.empty()), "PostgreSQL did not end cleanly within primary_stop_timeout: releasing the leader key for a synchronous standby")
+                ? s.then(
+                        new Action.ReleaseLeadership(Optional.empty()),
+                        "PostgreSQL did not end cleanly within primary_stop_timeout: releasing the leader key for a synchronous standby")
                 : Optional.empty();
     }
 

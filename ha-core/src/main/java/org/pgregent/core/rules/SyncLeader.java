@@ -1,24 +1,24 @@
 package org.pgregent.core.rules;
 
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.decide.SyncMemory;
+import org.pgregent.core.decide.SyncMemory.Phase;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncState;
-import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.SyncView;
-import java.util.Optional;
-import org.pgregent.core.model.MemberView;
-import org.pgregent.core.sync.SyncPlanner;
-import org.pgregent.core.decide.SyncMemory;
-import org.pgregent.core.decide.Decision;
 import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.race.Verdict;
-import java.util.List;
-import org.pgregent.core.model.StandbyNames;
-import java.util.Set;
-import org.pgregent.core.sync.Standbys;
-import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Race;
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.decide.SyncMemory.Phase;
+import org.pgregent.core.race.Verdict;
+import org.pgregent.core.sync.Standbys;
+import org.pgregent.core.sync.SyncPlanner;
 import org.pgregent.core.sync.SyncPlanner.Step;
 
 /**
@@ -31,13 +31,20 @@ final class SyncLeader {
 
     /** A checkpoint may take minutes, and commits may be waiting for a dead standby. PostgreSQL completes it without the task. */
     static boolean isFree(Situation s) {
-        return s.postgres().role().isPresent() && s.hasData() && (!s.busy() || s.node().isRunning(TaskKind.CHECKPOINT));
+        return s.postgres().role().isPresent()
+                && s.hasData()
+                && (!s.busy() || s.node().isRunning(TaskKind.CHECKPOINT));
     }
 
     /** Continues in {@link Maintenance#configuration}, which gives the names back to the user. */
     static Optional<Decision> switchOff(Situation s) {
-        return s.iLead() && !s.settings().sync().isOn() && s.cluster().syncMode() == SyncSettings.Mode.OFF && s.cluster().activeSync().isPresent()
-                ? s.then(new Action.DeleteSync(s.cluster().sync().orElseThrow().version()), "Disabled synchronous replication")
+        return s.iLead()
+                        && !s.settings().sync().isOn()
+                        && s.cluster().syncMode() == SyncSettings.Mode.OFF
+                        && s.cluster().activeSync().isPresent()
+                ? s.then(
+                        new Action.DeleteSync(s.cluster().sync().orElseThrow().version()),
+                        "Disabled synchronous replication")
                 : Optional.empty();
     }
 
@@ -65,7 +72,8 @@ final class SyncLeader {
     private static Optional<Decision> firstNames(Situation s, SyncView sync) {
         StandbyNames names = sync.leastNames(s.settings().sync());
         boolean strict = s.settings().sync().strict();
-        boolean isSet = s.memory().sync().has(names, Phase.SET) && (!strict || s.postgres().sync().clientsHeld());
+        boolean isSet = s.memory().sync().has(names, Phase.SET)
+                && (!strict || s.postgres().sync().clientsHeld());
         if (isSet && (names.isEmpty() || s.memory().sync().has(names, Phase.IN_FORCE))) {
             return Optional.empty();
         }
@@ -93,7 +101,10 @@ final class SyncLeader {
         String why = failed.words() + s.lastFailure(failed);
         return s.memory().failure(failed).orElseThrow().times() < 3
                 ? s.waitBecause("not promoting before " + why, RunningTask.SOON)
-                : s.then(new Action.ReleaseLeadership(Optional.empty()), "released the leader key: " + why, s.lettingOthersRace().withoutFailure(failed));
+                : s.then(
+                        new Action.ReleaseLeadership(Optional.empty()),
+                        "released the leader key: " + why,
+                        s.lettingOthersRace().withoutFailure(failed));
     }
 
     /** With the mark of a fresh copy this node could not lead again after a crash, and no other node could. */
@@ -105,7 +116,9 @@ final class SyncLeader {
     }
 
     private static Optional<Decision> enable(Situation s) {
-        return s.postgres().sync().freshCopy() ? unmark(s) : write(s, SyncView.alone(s.me()), "Enabled synchronous replication");
+        return s.postgres().sync().freshCopy()
+                ? unmark(s)
+                : write(s, SyncView.alone(s.me()), "Enabled synchronous replication");
     }
 
     // --- as primary ------------------------------------------------------------------------------------------------
@@ -114,13 +127,18 @@ final class SyncLeader {
         if (!s.settings().sync().isOn() || !s.iLead() || !s.postgres().isPrimary()) {
             return Optional.empty();
         }
-        if (s.sync().filter(sync -> sync.isLeader(s.me())).isEmpty() || s.postgres().sync().freshCopy()) {
+        if (s.sync().filter(sync -> sync.isLeader(s.me())).isEmpty()
+                || s.postgres().sync().freshCopy()) {
             return enable(s);
         }
         SyncView sync = s.sync().orElseThrow();
         StandbyNames names = s.postgres().sync().names();
         if (!sync.isSafeWith(names)) {
-            return write(s, SyncView.alone(s.me()), "synchronous_standby_names was changed to '%s' by hand, so %s may lack commits".formatted(names, sync.voters()));
+            return write(
+                    s,
+                    SyncView.alone(s.me()),
+                    "synchronous_standby_names was changed to '%s' by hand, so %s may lack commits"
+                            .formatted(names, sync.voters()));
         }
         SyncView trusted = sync.keeping(name -> !s.memory().sync().misused().containsKey(name));
         if (!trusted.equals(sync)) {
@@ -134,15 +152,19 @@ final class SyncLeader {
 
     private static Optional<Decision> endForeign(Situation s) {
         for (MemberView member : s.cluster().members()) {
-            List<Integer> pids = Standbys.foreign(s, member).stream().map(SyncState.Sender::pid).toList();
+            List<Integer> pids = Standbys.foreign(s, member).stream()
+                    .map(SyncState.Sender::pid)
+                    .toList();
             // A program that connects again at once must not keep the leader from all other work.
-            boolean justEnded = Optional.ofNullable(s.memory().sync().misused().get(member.name().value()))
+            boolean justEnded = Optional.ofNullable(
+                            s.memory().sync().misused().get(member.name().value()))
                     .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
                     .isPresent();
             if (!pids.isEmpty() && !justEnded) {
                 return s.start(
                         new Action.EndSenders(pids),
-                        "a foreign replication connection has the name of member %s and could confirm commits in its place: ending it; give it another application_name".formatted(member.name()),
+                        "a foreign replication connection has the name of member %s and could confirm commits in its place: ending it; give it another application_name"
+                                .formatted(member.name()),
                         s.memory().with(s.memory().sync().misusing(s, member.name())));
             }
         }
@@ -152,7 +174,8 @@ final class SyncLeader {
     private static Optional<Decision> nextStep(Situation s, SyncView sync, StandbyNames names) {
         SyncMemory memory = s.memory().sync();
         StandbyNames wanted = Standbys.wanted(s, sync);
-        Optional<Step> step = SyncPlanner.next(sync, names, wanted, memory.caughtUp(s), s.settings().sync());
+        Optional<Step> step = SyncPlanner.next(
+                sync, names, wanted, memory.caughtUp(s), s.settings().sync());
         if (step.isPresent() && step.get() instanceof Step.Names next) {
             return set(s, next.names());
         }
@@ -171,7 +194,8 @@ final class SyncLeader {
     private static Optional<Decision> write(Situation s, SyncView next, String why) {
         return s.then(
                 new Action.WriteSync(next, s.cluster().sync().map(Versioned::version)),
-                "%s: Setting leader to %s, quorum to %d of (%s)".formatted(why, s.me(), next.quorum(), String.join(", ", next.voters())),
+                "%s: Setting leader to %s, quorum to %d of (%s)"
+                        .formatted(why, s.me(), next.quorum(), String.join(", ", next.voters())),
                 s.memory().with(s.memory().sync().writingKey(s)));
     }
 
@@ -180,8 +204,11 @@ final class SyncLeader {
                 ? Optional.empty()
                 : s.start(
                         new Action.SetStandbyNames(names),
-                        "setting synchronous_standby_names to '%s'%s".formatted(names, s.lastFailure(TaskKind.SET_STANDBY_NAMES)),
-                        s.memory().withoutFailure(TaskKind.AWAIT_STANDBY_NAMES).with(s.memory().sync().setting(s, names)));
+                        "setting synchronous_standby_names to '%s'%s"
+                                .formatted(names, s.lastFailure(TaskKind.SET_STANDBY_NAMES)),
+                        s.memory()
+                                .withoutFailure(TaskKind.AWAIT_STANDBY_NAMES)
+                                .with(s.memory().sync().setting(s, names)));
     }
 
     private static Optional<Decision> await(Situation s, StandbyNames names) {
@@ -189,7 +216,9 @@ final class SyncLeader {
         boolean inVain = wereEmpty && s.node().isRunning(TaskKind.CHECKPOINT);
         return names.isEmpty() || inVain || s.backingOff(TaskKind.AWAIT_STANDBY_NAMES)
                 ? Optional.empty()
-                : s.start(new Action.AwaitStandbyNames(names, wereEmpty), "checking that all processes use the names '%s'".formatted(names));
+                : s.start(
+                        new Action.AwaitStandbyNames(names, wereEmpty),
+                        "checking that all processes use the names '%s'".formatted(names));
     }
 
     // --- strict mode -----------------------------------------------------------------------------------------------
@@ -202,19 +231,25 @@ final class SyncLeader {
         if (!s.postgres().sync().clientsHeld() || s.backingOff(TaskKind.ADMIT_CLIENTS)) {
             return Optional.empty();
         }
-        boolean staysStandby = s.cluster().reachable() && !s.iLead() && !s.node().mayBeWritable();
+        boolean staysStandby =
+                s.cluster().reachable() && !s.iLead() && !s.node().mayBeWritable();
         if (!s.settings().sync().strict() || staysStandby) {
             return s.start(new Action.AdmitClients(), "admitting clients: this is no primary in strict mode");
         }
         StandbyNames names = s.postgres().sync().names();
-        List<String> ready = names.standbys().stream().filter(s.memory().sync().caughtUp(s)::contains).toList();
+        List<String> ready = names.standbys().stream()
+                .filter(s.memory().sync().caughtUp(s)::contains)
+                .toList();
         return !names.isEmpty() && ready.size() >= names.count()
                 ? s.start(new Action.AdmitClients(), "admitting clients: all WAL of this primary is on " + ready)
                 : Optional.empty();
     }
 
     static Optional<Decision> withoutStandby(Situation s) {
-        if (!s.settings().sync().strict() || !s.iLead() || !s.postgres().isPrimary() || s.sync().isEmpty()) {
+        if (!s.settings().sync().strict()
+                || !s.iLead()
+                || !s.postgres().isPrimary()
+                || s.sync().isEmpty()) {
             return Optional.empty();
         }
         Set<String> named = s.postgres().sync().names().standbys();
@@ -226,6 +261,8 @@ final class SyncLeader {
                             + awaited + (held ? " before clients are admitted" : ""),
                     RunningTask.SOON);
         }
-        return held ? s.waitBecause("synchronous_mode_strict: " + awaited + " before clients are admitted") : Optional.empty();
+        return held
+                ? s.waitBecause("synchronous_mode_strict: " + awaited + " before clients are admitted")
+                : Optional.empty();
     }
 }

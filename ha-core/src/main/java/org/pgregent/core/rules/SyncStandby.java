@@ -1,16 +1,17 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.MemberView;
-import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.decide.StandbyMemory;
-import java.util.List;
 import java.time.Duration;
-import org.pgregent.core.decide.Situation;
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.PeerAnswers;
+import java.util.List;
 import java.util.Optional;
-import org.pgregent.core.decide.Memory;
+import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Memory;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.decide.StandbyMemory;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PeerAnswers;
+import org.pgregent.core.model.TaskKind;
+
 /** A standby's part in synchronous replication. */
 final class SyncStandby {
 
@@ -26,12 +27,23 @@ final class SyncStandby {
             return Optional.empty();
         }
         if (memory.goal().isEmpty()) {
-            boolean justAsked = s.node().peers().askedNanos().filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0).isPresent();
+            boolean justAsked = s.node()
+                    .peers()
+                    .askedNanos()
+                    .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
+                    .isPresent();
             return justAsked
                     ? Optional.empty()
-                    : s.then(new Action.AskPeers(List.of(s.leaderMember().orElseThrow().name())), "a fresh copy is no synchronous standby before it has caught up: asking the leader how far it is, at " + s.leaderMember().flatMap(MemberView::apiUrl).orElse("an unknown address"));
+                    : s.then(
+                            new Action.AskPeers(
+                                    List.of(s.leaderMember().orElseThrow().name())),
+                            "a fresh copy is no synchronous standby before it has caught up: asking the leader how far it is, at "
+                                    + s.leaderMember()
+                                            .flatMap(MemberView::apiUrl)
+                                            .orElse("an unknown address"));
         }
-        boolean reached = s.place().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
+        boolean reached =
+                s.place().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
         return reached && !s.backingOff(TaskKind.NOTE_CAUGHT_UP)
                 ? s.start(new Action.NoteCaughtUp(), "this copy has caught up with the leader")
                 : Optional.empty();
@@ -39,10 +51,16 @@ final class SyncStandby {
 
     /** Before a stop on request. Meanwhile the member key says nosync, so that commits need not wait for a stopped standby. */
     static Optional<Decision> awaitRelease(Situation s, Memory next) {
-        boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent() && s.leaderIsUp() && s.postgres().isStreaming();
-        Duration waited = s.memory().standby().leavingSince().map(s.now()::since).orElse(Duration.ZERO);
+        boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent()
+                && s.leaderIsUp()
+                && s.postgres().isStreaming();
+        Duration waited =
+                s.memory().standby().leavingSince().map(s.now()::since).orElse(Duration.ZERO);
         return needed && waited.compareTo(s.settings().loopWait().multipliedBy(2)) < 0
-                ? s.thenSoon("waiting until the leader has released this synchronous standby", next, waited.isZero() ? Duration.ZERO : RunningTask.SOON)
+                ? s.thenSoon(
+                        "waiting until the leader has released this synchronous standby",
+                        next,
+                        waited.isZero() ? Duration.ZERO : RunningTask.SOON)
                 : Optional.empty();
     }
 }

@@ -1,17 +1,17 @@
 package org.pgregent.core.sync;
 
-import org.pgregent.core.model.SyncSettings;
-import java.util.SortedSet;
-import java.util.List;
-import org.pgregent.core.model.StandbyNames;
-import org.pgregent.core.decide.Situation;
-import java.util.Set;
-import org.pgregent.core.model.Lsn;
-import java.util.Optional;
-import org.pgregent.core.model.MemberView;
 import java.util.Comparator;
-import org.pgregent.core.model.SyncView;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedSet;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncState.Sender;
+import org.pgregent.core.model.SyncView;
 
 /** Which members a primary wants as its synchronous standbys. */
 public final class Standbys {
@@ -21,14 +21,18 @@ public final class Standbys {
     /** The goal of {@link SyncPlanner}. */
     public static StandbyNames wanted(Situation s, SyncView sync) {
         SyncSettings settings = s.settings().sync();
-        List<MemberView> eligible = s.cluster().members().stream().filter(member -> isEligible(s, sync, member)).toList();
+        List<MemberView> eligible = s.cluster().members().stream()
+                .filter(member -> isEligible(s, sync, member))
+                .toList();
         Lsn furthest = eligible.stream().map(member -> position(s, member)).reduce(Lsn.ZERO, Lsn::max);
         List<MemberView> inOrder = eligible.stream()
-                .filter(member -> settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
+                .filter(member ->
+                        settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
                 .sorted(bestFirst(s, sync))
                 .toList();
         // A commit that only a nofailover node has confirmed leaves no node that may lead. So those only fill up.
-        long mayLead = inOrder.stream().filter(member -> !member.tags().noFailover()).count();
+        long mayLead =
+                inOrder.stream().filter(member -> !member.tags().noFailover()).count();
         SortedSet<String> chosen = StandbyNames.setOf(inOrder.stream()
                 .limit(Math.max(settings.nodeCount(), settings.isQuorum() ? mayLead : 0))
                 .map(member -> member.name().value()));
@@ -38,22 +42,31 @@ public final class Standbys {
     private static boolean isEligible(Situation s, SyncView sync, MemberView member) {
         String name = member.name().value();
         // It is about to stream from that other member.
-        boolean cascaded = member.tags().replicateFrom().filter(upstream -> !upstream.equals(name))
-                .filter(upstream -> s.cluster().members().stream().anyMatch(other -> other.name().value().equals(upstream) && other.isRunning() && streams(s, other)))
+        boolean cascaded = member.tags()
+                .replicateFrom()
+                .filter(upstream -> !upstream.equals(name))
+                .filter(upstream -> s.cluster().members().stream()
+                        .anyMatch(other ->
+                                other.name().value().equals(upstream) && other.isRunning() && streams(s, other)))
                 .isPresent();
         // After a start or a promotion the voters need a moment to connect. Without them commits would not wait.
         boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
         // A node outside of the failsafe key may not lead, so it enters that key first.
-        boolean admitted = sync.isVoter(member.name()) || s.cluster().failsafeAdmits(member.name()) && s.failsafe().key().triedNanos().isEmpty();
-        return !sync.isLeader(member.name()) && admitted
+        boolean admitted = sync.isVoter(member.name())
+                || s.cluster().failsafeAdmits(member.name())
+                        && s.failsafe().key().triedNanos().isEmpty();
+        return !sync.isLeader(member.name())
+                && admitted
                 && member.isRunning()
                 && !member.tags().noSync()
                 && !cascaded
                 && isUnambiguous(s, name)
-                && (expected || streams(s, member)); }
+                && (expected || streams(s, member));
+    }
 
     private static boolean streams(Situation s, MemberView member) {
-        return senders(s, member.name().value()).stream().anyMatch(sender -> !s.settings().useSlots() || hasSlotOf(sender, member));
+        return senders(s, member.name().value()).stream()
+                .anyMatch(sender -> !s.settings().useSlots() || hasSlotOf(sender, member));
     }
 
     private static boolean hasSlotOf(Sender sender, MemberView member) {
@@ -65,7 +78,10 @@ public final class Standbys {
         return !name.contains(",")
                 && !name.equals("*")
                 && !s.memory().sync().misused().containsKey(name)
-                && s.cluster().members().stream().filter(member -> member.name().value().equalsIgnoreCase(name)).count() == 1;
+                && s.cluster().members().stream()
+                                .filter(member -> member.name().value().equalsIgnoreCase(name))
+                                .count()
+                        == 1;
     }
 
     /** A synchronous standby stays although another one is ahead, because during each change no standby may lead. */
@@ -84,7 +100,9 @@ public final class Standbys {
     }
 
     private static List<Sender> senders(Situation s, String name) {
-        return s.postgres().sync().senders().stream().filter(sender -> sender.name().equalsIgnoreCase(name)).toList();
+        return s.postgres().sync().senders().stream()
+                .filter(sender -> sender.name().equalsIgnoreCase(name))
+                .toList();
     }
 
     /**
@@ -95,6 +113,8 @@ public final class Standbys {
         List<Sender> named = senders(s, member.name().value());
         boolean apart = !member.replicationState().equals(Optional.of("streaming"));
         boolean tooMany = named.size() > (apart && s.settings().useSlots() ? 0 : 1);
-        return tooMany ? named.stream().filter(sender -> !hasSlotOf(sender, member)).toList() : List.of();
+        return tooMany
+                ? named.stream().filter(sender -> !hasSlotOf(sender, member)).toList()
+                : List.of();
     }
 }

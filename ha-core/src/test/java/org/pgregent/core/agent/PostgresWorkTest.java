@@ -1,6 +1,5 @@
 package org.pgregent.core.agent;
 
-import org.pgregent.core.model.ClusterView;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.lang.reflect.Proxy;
@@ -12,6 +11,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
@@ -61,7 +61,8 @@ class PostgresWorkTest {
         work.start(
                 new Action.Clone(Optional.empty(), "from leader 'n2'"),
                 Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL),
-                ClusterView.UNKNOWN, () -> null);
+                ClusterView.UNKNOWN,
+                () -> null);
 
         assertThat(runner.view().orElseThrow().failure())
                 .contains("failed to bootstrap from leader 'n2': the disk is full");
@@ -109,7 +110,8 @@ class PostgresWorkTest {
                         new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), 1),
                         Settings.from(
                                 new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL),
-                        ClusterView.UNKNOWN, () -> null);
+                        ClusterView.UNKNOWN,
+                        () -> null);
         return runner;
     }
 }

@@ -1,6 +1,5 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.SyncState;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
@@ -21,6 +20,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -140,7 +140,8 @@ class CallbackStateTest {
                         stopped.pendingRestart(),
                         stopped.configuration(),
                         stopped.postmasterStart(),
-                        stopped.serverVersion(), SyncState.NONE,
+                        stopped.serverVersion(),
+                        SyncState.NONE,
                         stopped.trouble());
     }
 }

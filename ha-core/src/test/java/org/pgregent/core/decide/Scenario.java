@@ -224,7 +224,8 @@ final class Scenario {
                 cluster.get("leader").map(Scenario::leader),
                 withOwnRecord(),
                 status(),
-                cluster.get("failover").map(Scenario::failover), cluster.get("sync").map(SyncWords::key),
+                cluster.get("failover").map(Scenario::failover),
+                cluster.get("sync").map(SyncWords::key),
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history));
         return cluster.has("away") ? view.unreachable("the store does not answer") : view;
@@ -418,7 +419,8 @@ final class Scenario {
                         ? Optional.empty()
                         : Optional.of(settings.postgresIn(clusterView()).fingerprint()),
                 node.get("started").map(Scenario::wall),
-                OptionalInt.of(150018), SyncWords.state(node, primary ? streamingMembers() : List.of()),
+                OptionalInt.of(150018),
+                SyncWords.state(node, primary ? streamingMembers() : List.of()),
                 Optional.empty());
     }
 
@@ -518,7 +520,10 @@ final class Scenario {
                         text.equals("primary"),
                         text.equals("primary") ? Optional.empty() : Optional.of(new Lsn(Long.parseLong(parts[0]))),
                         parts.length > 1 ? Optional.of(new Timeline(Long.parseLong(parts[1]))) : Optional.empty(),
-                        parts.length > 2 ? new Tags(tags(parts[2])) : Tags.NONE, false, false, text.endsWith("/abstains")));
+                        parts.length > 2 ? new Tags(tags(parts[2])) : Tags.NONE,
+                        false,
+                        false,
+                        text.endsWith("/abstains")));
             }
         });
         return new PeerAnswers(peers.time("asked").map(d -> NOW - d.toNanos()), peers.has("pending"), answers);
@@ -543,7 +548,9 @@ final class Scenario {
                 promotionMemory(),
                 handoverMemory(),
                 new RecoveryMemory(Optional.empty(), verdict()),
-                restartMemory(), SyncWords.leader(memory, node), SyncWords.standby(memory),
+                restartMemory(),
+                SyncWords.leader(memory, node),
+                SyncWords.standby(memory),
                 new TaskMemory(failures(), 0));
     }
 

@@ -1,17 +1,17 @@
 package org.pgregent.core.decide;
 
-import java.util.Map;
-import org.pgregent.core.model.StandbyNames;
-import org.pgregent.core.model.Timeline;
-import org.pgregent.core.model.SyncView;
-import java.util.Optional;
-import java.util.List;
-import org.pgregent.core.model.PostgresView;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.Versioned;
 import java.util.ArrayList;
-import org.pgregent.core.model.SyncState;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import org.pgregent.core.decide.Scenario.Words;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.Versioned;
 
 /**
  * The words of a {@link Scenario} for synchronous replication:
@@ -31,7 +31,8 @@ final class SyncWords {
 
     static Versioned<SyncView> key(String text) {
         String[] parts = text.split("/", -1);
-        return new Versioned<>(SyncView.of(Map.of("leader", parts[0], "quorum", parts[1], "sync_standby", parts[2])), "v-sync");
+        return new Versioned<>(
+                SyncView.of(Map.of("leader", parts[0], "quorum", parts[1], "sync_standby", parts[2])), "v-sync");
     }
 
     private static StandbyNames names(Words node) {
@@ -45,7 +46,9 @@ final class SyncWords {
             Lsn flushed = new Lsn(node.get("behind").equals(Optional.of(name)) ? 50 : 100);
             senders.add(new SyncState.Sender(senders.size() + 1, name, Optional.of(name), flushed, flushed));
         }
-        node.get("twice").ifPresent(name -> senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
+        node.get("twice")
+                .ifPresent(name ->
+                        senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
         return new SyncState(names(node), senders, 0, node.has("held"), node.has("fresh"), false);
     }
 
@@ -53,7 +56,9 @@ final class SyncWords {
         return new SyncMemory(
                 ago(memory, "leads").or(() -> Optional.of(0L)),
                 Optional.of(memory.has("unsettled") ? "v-sync" : "v-former"),
-                memory.get("names").map(phase -> new SyncMemory.Names(names(node), Optional.empty(), SyncMemory.Phase.valueOf(phase), false, Map.of())),
+                memory.get("names")
+                        .map(phase -> new SyncMemory.Names(
+                                names(node), Optional.empty(), SyncMemory.Phase.valueOf(phase), false, Map.of())),
                 ago(memory, "primary").or(() -> Optional.of(0L)),
                 0,
                 memory.get("misused").map(name -> Map.of(name, Scenario.NOW)).orElse(Map.of()));

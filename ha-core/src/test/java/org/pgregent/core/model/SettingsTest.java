@@ -220,8 +220,7 @@ class SettingsTest {
         assertThat(s.warnings())
                 .hasSize(6)
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.use_slots is 'maybe'"))
-                .anySatisfy(w ->
-                        assertThat(w).startsWith("synchronous_node_count is -1, the least is 0"));
+                .anySatisfy(w -> assertThat(w).startsWith("synchronous_node_count is -1, the least is 0"));
         assertThat(s.useSlots()).isTrue();
         assertThat(s.unsupported()).isEmpty();
     }

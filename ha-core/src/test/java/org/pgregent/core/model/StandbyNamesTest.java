@@ -1,15 +1,26 @@
 package org.pgregent.core.model;
 
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.util.Map;
 import org.junit.jupiter.api.Test;
-import static org.assertj.core.api.Assertions.assertThat;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class StandbyNamesTest {
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "n2", "\"postgres-1\"", "2 (a,b)", "ANY 1 (a)", "ANY 2 (\"1\",\"a\"\" b\",\"any\",\"First\")", StandbyNames.PLACEHOLDER, "ANY 1 (" + StandbyNames.PLACEHOLDER + ")"})
+    @ValueSource(
+            strings = {
+                "",
+                "n2",
+                "\"postgres-1\"",
+                "2 (a,b)",
+                "ANY 1 (a)",
+                "ANY 2 (\"1\",\"a\"\" b\",\"any\",\"First\")",
+                StandbyNames.PLACEHOLDER,
+                "ANY 1 (" + StandbyNames.PLACEHOLDER + ")"
+            })
     void isWrittenAsItIsRead(String text) {
         assertThat(StandbyNames.parse(text)).hasToString(text);
     }

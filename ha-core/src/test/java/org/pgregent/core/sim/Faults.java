@@ -131,7 +131,10 @@ final class Faults {
             case POSTGRES_SILENT ->
                 say(victim, "PostgreSQL does not answer the agent", () -> victim.postgres().silentUntil = until);
             case MACHINE_STALL -> stall(victim);
-            case NODE_CRASH -> { strikes.withThePrimary(victim); crashMachine(victim, until); }
+            case NODE_CRASH -> {
+                strikes.withThePrimary(victim);
+                crashMachine(victim, until);
+            }
             case AGENT_FREEZE -> freeze(victim, until, "");
             case CUT_FROM_STORE -> cut(victim.index(), cluster.network().store(), victim.name(), "the store", until);
             case CUT_BETWEEN_NODES -> cutNodes(victim, until);

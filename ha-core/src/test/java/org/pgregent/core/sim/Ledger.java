@@ -34,7 +34,8 @@ final class Ledger {
     private long timelineSince;
     private long timelineMaxNanos;
     private final Set<Long> timelinesBegun = new HashSet<>();
-    private final Set<String> promotedInAWipe = new HashSet<>(); private long timelineRecorded;
+    private final Set<String> promotedInAWipe = new HashSet<>();
+    private long timelineRecorded;
     private long acknowledged;
     private int leaders;
     private long leaderKeyTaken;
@@ -66,9 +67,11 @@ final class Ledger {
     }
 
     /** A person has accepted the loss of what was acknowledged so far. */
-void lossAccepted() { losses.forget(); }
+    void lossAccepted() {
+        losses.forget();
+    }
 
-/** From now on nothing may change in a cluster without faults. */
+    /** From now on nothing may change in a cluster without faults. */
     void settled() {
         settled = true;
     }
@@ -96,7 +99,8 @@ void lossAccepted() { losses.forget(); }
 
     private void acknowledge(SimNode node, PgServer pg) {
         Point upTo = new Point(pg.wal.branch(), pg.sync.acknowledged());
-        boolean news = upTo.lsn() > upTo.branch().start() + PgServer.RECORD_BYTES && lastAcknowledged().filter(upTo::isPrefixOf).isEmpty();
+        boolean news = upTo.lsn() > upTo.branch().start() + PgServer.RECORD_BYTES
+                && lastAcknowledged().filter(upTo::isPrefixOf).isEmpty();
         if (!news) {
             return;
         }
@@ -149,7 +153,8 @@ void lossAccepted() { losses.forget(); }
                     Invariant.ONE_CLUSTER,
                     node.name() + " " + how + " with system id " + pg.systemId + ", the cluster's is " + clusterId);
         }
-        cluster.promise().becamePrimary(node); losses.becamePrimary(node);
+        cluster.promise().becamePrimary(node);
+        losses.becamePrimary(node);
         acknowledgeFirst(node, pg);
     }
 
@@ -180,7 +185,8 @@ void lossAccepted() { losses.forget(); }
 
     /** @param next the number of the new timeline */
     void promotionAsked(SimNode node, long next) {
-        promotedInAWipe.remove(node.name()); boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
+        promotedInAWipe.remove(node.name());
+        boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
         // An operator may have deleted the leader key since {@code pre_promote} ran.
         boolean robbed = cluster.faults().mistakes().wasRobbedLately(node);
         if (asks && !robbed && !cluster.faults().wipedLately() && allowed.getOrDefault(node.name(), -1) != leaders) {
@@ -202,7 +208,7 @@ void lossAccepted() { losses.forget(); }
     /** If two promotions take the same number, neither a standby nor pg_rewind can tell the two timelines apart. */
     void timelineBegins(SimNode node, long timeline) {
         // If the store lost its data during this promotion, no other node can know the number.
-if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
+        if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
             cluster.violated(
                     Invariant.TIMELINE_ONCE, node.name() + " begins timeline " + timeline + ", as another did");
         }
@@ -211,11 +217,15 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
     /** The store has lost its history, so nodes can no longer know which timelines there were. */
     void storeWiped() {
         timelineRecorded = 0;
-        timelinesBegun.clear(); cluster.nodes().stream().filter(node -> node.postgres().promoting).forEach(node -> promotedInAWipe.add(node.name()));
+        timelinesBegun.clear();
+        cluster.nodes().stream()
+                .filter(node -> node.postgres().promoting)
+                .forEach(node -> promotedInAWipe.add(node.name()));
         timelineMax = 0;
         timelineMaxNanos = 0;
         claimant = Optional.empty();
-        cluster.orders().storeWiped(); cluster.promise().forget();
+        cluster.orders().storeWiped();
+        cluster.promise().forget();
     }
 
     void postmasterEnded(SimNode node) {
@@ -311,7 +321,13 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
                         timelineRecorded, Long.parseLong(text.substring(last + 1, text.indexOf(',', last))) + 1);
             }
         }
-        if (write.key().equals("sync")) { cluster.promise().written(write.value()); } if (write.key().equals("sync") || write.key().equals("failsafe")) { cluster.promise().checkFailsafeKey(); } if (write.key().equals("failover")) {
+        if (write.key().equals("sync")) {
+            cluster.promise().written(write.value());
+        }
+        if (write.key().equals("sync") || write.key().equals("failsafe")) {
+            cluster.promise().checkFailsafeKey();
+        }
+        if (write.key().equals("failover")) {
             cluster.orders().changed();
         }
         if (write.key().equals("leader")) {
@@ -364,6 +380,7 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
                     pg.wal,
                     pg.isReplica()
                             && !pg.isSilent()
+                            && !pg.sync.isReplaying()
                             && !pg.isUnreadable()
                             && !cluster.failsafe().isOutside(node)
                             && node.agentAnswers()
@@ -382,8 +399,8 @@ if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
         if (!hadLeader
                 || pg.wal == null
                 || !pg.isReplica()
-// There the acknowledged commits count, not the longest WAL.
-|| cluster.promise().isActive()
+                // There the acknowledged commits count, not the longest WAL.
+                || cluster.promise().isActive()
                 || cluster.operator().wasPausedLately()
                 // After the store lost its data, members that have not registered again cannot be asked.
                 || cluster.faults().wipedLately()

@@ -13,7 +13,8 @@ final class Liveness {
     static final List<String> REASONS = List.of(
             "is behind last known cluster timeline",
             "exceeds maximum replication lag",
-            "not allowed to promote", "may lack acknowledged commits",
+            "not allowed to promote",
+            "may lack acknowledged commits",
             "both began timeline",
             "is not in the failsafe key",
             "belongs to a different cluster",
@@ -58,7 +59,8 @@ final class Liveness {
                 || cluster.operator().isPaused()
                 || cluster.store().isOut()
                 || cluster.store().isElecting()
-                || isHalfCutOff() || living.stream().anyMatch(node -> node.postgres().sync.isReplaying())
+                || isHalfCutOff()
+                || living.stream().anyMatch(node -> node.postgres().sync.isReplaying())
                 || troubledUntil > now;
         if (excused) {
             disturbed();
@@ -70,11 +72,18 @@ final class Liveness {
             return;
         }
         if (cluster.promise().canElect(living) && living.stream().noneMatch(node -> node.says("cannot be honoured"))) {
-            cluster.violated(Invariant.SYNC_ELECTS, "there is no primary: " + living.stream().map(node -> node.name() + ": " + node.said()).toList());
+            cluster.violated(
+                    Invariant.SYNC_ELECTS,
+                    "there is no primary: "
+                            + living.stream()
+                                    .map(node -> node.name() + ": " + node.said())
+                                    .toList());
         }
         // Voters stand back for one that lacks votes, as they would themselves.
-boolean tooFewVotes = living.stream().anyMatch(node -> node.says("Quorum requirement"));
-living.stream().filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable")))).filter(node -> REASONS.stream().noneMatch(node::says))
+        boolean tooFewVotes = living.stream().anyMatch(node -> node.says("Quorum requirement"));
+        living.stream()
+                .filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable"))))
+                .filter(node -> REASONS.stream().noneMatch(node::says))
                 // A node without data cannot lead; it waits for a leader to copy from.
                 .filter(node -> node.postgres().folder == DataDir.PRESENT
                         || !cluster.ledger().hadLeader())

@@ -24,9 +24,11 @@ final class Losses {
         return last;
     }
 
-    void forget() { last = Optional.empty(); }
+    void forget() {
+        last = Optional.empty();
+    }
 
-void acknowledged(Point wal) {
+    void acknowledged(Point wal) {
         last = Optional.of(wal);
     }
 

@@ -61,8 +61,10 @@ final class Mistakes {
                 .allMatch(pg -> pg.systemId.isEmpty()
                         || pg.systemId.equals(cluster.ledger().clusterId()));
         // An empty node that never saw the cluster cannot tell a wiped store from a new one.
-dataIsThere &= cluster.nodes().stream().map(SimNode::postgres).allMatch(pg -> pg.noted.isPresent() || pg.folder != DataDir.EMPTY);
-if (cluster.ledger().hadLeader() && dataIsThere && !cluster.operator().isPaused()) {
+        dataIsThere &= cluster.nodes().stream()
+                .map(SimNode::postgres)
+                .allMatch(pg -> pg.noted.isPresent() || pg.folder != DataDir.EMPTY);
+        if (cluster.ledger().hadLeader() && dataIsThere && !cluster.operator().isPaused()) {
             cluster.trace().add("store", "FAULT all its data is gone");
             rob();
             cluster.failsafe().beforeTheStoreIsWiped();

@@ -39,7 +39,8 @@ final class Mutants {
         all.addAll(scripts());
         all.addAll(FailsafeMutants.all());
         all.addAll(plain());
-        all.addAll(RuleMutants.all()); all.addAll(SyncMutants.all());
+        all.addAll(RuleMutants.all());
+        all.addAll(SyncMutants.all());
         return all;
     }
 
@@ -201,7 +202,8 @@ final class Mutants {
                                         Optional.empty(),
                                         a.tags(),
                                         false,
-                                        a.down(), a.abstains()))),
+                                        a.down(),
+                                        a.abstains()))),
                 Mutant.world(
                         "seen-stopped-too-early",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,

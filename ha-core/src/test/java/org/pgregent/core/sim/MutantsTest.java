@@ -35,13 +35,17 @@ class MutantsTest {
 
     @TestFactory
     Stream<DynamicTest> isFound() {
-        return Mutants.all().stream().filter(mutant -> !SyncStoriesTest.tellsOf(mutant))
+        return Mutants.all().stream()
+                .filter(mutant -> !SyncStoriesTest.tellsOf(mutant))
                 .map(mutant -> DynamicTest.dynamicTest(mutant.name() + ": " + mutant.mistake(), () -> find(mutant)));
     }
 
     private static void find(Mutant mutant) {
         TreeSet<String> others = new TreeSet<>();
-        int first = FIRST_SEEDS.getOrDefault(mutant.name(), FailsafeMutants.FIRST_SEEDS.getOrDefault(mutant.name(), mutant.name().startsWith("sync-") ? 1_000_001 : 1));
+        int first = FIRST_SEEDS.getOrDefault(
+                mutant.name(),
+                FailsafeMutants.FIRST_SEEDS.getOrDefault(
+                        mutant.name(), mutant.name().startsWith("sync-") ? 1_000_001 : 1));
         Optional<Simulation.Result> found = new Runs(
                         2, seed -> SimulationTest.of(seed).with(mutant).run())
                 .untilFirst(first, SEEDS_MAX, mutant::isFoundIn, result -> result.violation()

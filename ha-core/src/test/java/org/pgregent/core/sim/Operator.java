@@ -99,7 +99,11 @@ final class Operator {
     }
 
     boolean wantsSynchronousMode() {
-        return cluster.setup().isSynchronous() && cluster.store().text(CONFIG).filter(text -> !text.contains("\"synchronous_mode\":\"off\"")).isPresent();
+        return cluster.setup().isSynchronous()
+                && cluster.store()
+                        .text(CONFIG)
+                        .filter(text -> !text.contains("\"synchronous_mode\":\"off\""))
+                        .isPresent();
     }
 
     boolean changeTtl(int seconds) {
@@ -111,13 +115,19 @@ final class Operator {
         return written;
     }
 
-    void failsafeMode(boolean on) { if (edit(all -> all.put("failsafe_mode", on))) { cluster.trace().add("person", "failsafe_mode: " + on); } }
+    void failsafeMode(boolean on) {
+        if (edit(all -> all.put("failsafe_mode", on))) {
+            cluster.trace().add("person", "failsafe_mode: " + on);
+        }
+    }
 
-boolean laterMode(boolean on) {
+    boolean laterMode(boolean on) {
         boolean written = edit(all -> {
             ObjectNode slots = (ObjectNode) all.get("slots");
             slots.remove("changes");
-            if (on) { slots.putObject("changes").put("database", "app").put("plugin", "pgoutput"); }
+            if (on) {
+                slots.putObject("changes").put("database", "app").put("plugin", "pgoutput");
+            }
         });
         if (written) {
             cluster.trace().add("person", "a permanent logical slot: " + on);

@@ -293,7 +293,9 @@ final class Orders {
 
     /** The same, for a write that may have been on its way for long. */
     boolean wasForcedLately(SimNode node) {
-        return failedOverTo(node) || cluster.scheduler().now() - forced.getOrDefault(node.name(), -1000 * SECOND) < 3 * cluster.setup().ttl().toNanos();
+        return failedOverTo(node)
+                || cluster.scheduler().now() - forced.getOrDefault(node.name(), -1000 * SECOND)
+                        < 3 * cluster.setup().ttl().toNanos();
     }
 
     /** Without other faults, a hand-over must end with a new primary. */

@@ -30,7 +30,7 @@ final class PgServer {
     private final Scheduler scheduler;
 
     final PgSync sync;
-DataDir folder = DataDir.EMPTY;
+    DataDir folder = DataDir.EMPTY;
 
     /** The agent's note in its state folder; it survives the loss of the data folder. */
     Optional<String> noted = Optional.empty();
@@ -95,7 +95,8 @@ DataDir folder = DataDir.EMPTY;
     private long epoch;
 
     PgServer(SimNode node) {
-        this.node = node; this.sync = new PgSync(node);
+        this.node = node;
+        this.sync = new PgSync(node);
         this.cluster = node.cluster();
         this.scheduler = cluster.scheduler();
     }

@@ -1,15 +1,15 @@
 package org.pgregent.core.sim;
 
-import org.pgregent.core.model.Lsn;
-import java.util.Arrays;
 import java.util.ArrayList;
-import org.pgregent.core.model.SyncState;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyNames;
-import java.util.TreeMap;
-import java.util.SplittableRandom;
-import java.util.Optional;
-import java.util.List;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncState.Sender;
 
 /** Synchronous replication in one simulated PostgreSQL: the names, which are in force later than SHOW says, and slow standbys. */
@@ -31,8 +31,8 @@ final class PgSync {
     boolean clientsHeld;
     boolean freshCopy;
 
-/** Mutant: write_lsn stands in the place of flush_lsn. */
-boolean showsWritten;
+    /** Mutant: write_lsn stands in the place of flush_lsn. */
+    boolean showsWritten;
 
     /** The name of a connection that is no member and confirms everything. */
     Optional<String> foreign = Optional.empty();
@@ -53,7 +53,9 @@ boolean showsWritten;
 
     /** As the adapter writes postgresql.conf. */
     void write(PostgresSettings settings, boolean standby) {
-        inFile = settings.synchronous().map(managed -> managed.after(inFile, standby)).orElse(StandbyNames.NONE);
+        inFile = settings.synchronous()
+                .map(managed -> managed.after(inFile, standby))
+                .orElse(StandbyNames.NONE);
     }
 
     void starts(PostgresSettings settings, boolean primary) {
@@ -76,7 +78,8 @@ boolean showsWritten;
     /** Only the checkpointer knows of empty names, and only WAL senders know of others. */
     boolean usesOnly(StandbyNames names, boolean checkpointerToo) {
         former.removeIf(old -> old.until() <= now());
-        return shown.equals(names) && former.stream().allMatch(old -> old.names().isEmpty() && !checkpointerToo);
+        return shown.equals(names)
+                && former.stream().allMatch(old -> old.names().isEmpty() && !checkpointerToo);
     }
 
     /** Up to where commits are acknowledged by any names that a process still uses. */
@@ -105,7 +108,9 @@ boolean showsWritten;
 
     /** How far this standby gets in one turn. */
     Branch.Point flushes(Branch.Point offered, boolean streamed) {
-        if (node.cluster().promise().isActive() && node.cluster().faults().isOn() && chance.nextInt(streamed ? 100 : 3) == 0) {
+        if (node.cluster().promise().isActive()
+                && node.cluster().faults().isOn()
+                && chance.nextInt(streamed ? 100 : 3) == 0) {
             slowUntil = now() + chance.nextLong(10_000 * MILLI);
         }
         replaysUntil = 0;
@@ -118,7 +123,9 @@ boolean showsWritten;
 
     /** After a start, a standby tells less WAL than it has until it has replayed all. */
     boolean isReplaying() {
-        return replaysUntil > now() && node.cluster().promise().isActive() && node.postgres().isReplica();
+        return replaysUntil > now()
+                && node.cluster().promise().isActive()
+                && node.postgres().isReplica();
     }
 
     Lsn toldPosition() {
@@ -139,7 +146,12 @@ boolean showsWritten;
         List<Sender> senders = new ArrayList<>();
         if (answers && node.cluster().setup().isSynchronous()) {
             Lsn end = new Lsn(pg.wal.lsn());
-            pg.connected.forEach((name, lsn) -> senders.add(new Sender(pids.computeIfAbsent(name, any -> ++lastPid), name, Optional.of(name), showsWritten ? end : new Lsn(lsn), new Lsn(lsn))));
+            pg.connected.forEach((name, lsn) -> senders.add(new Sender(
+                    pids.computeIfAbsent(name, any -> ++lastPid),
+                    name,
+                    Optional.of(name),
+                    showsWritten ? end : new Lsn(lsn),
+                    new Lsn(lsn))));
             foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
         }
         return new SyncState(answers ? shown : StandbyNames.NONE, senders, 0, clientsHeld, freshCopy, isReplaying());

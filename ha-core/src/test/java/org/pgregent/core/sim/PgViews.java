@@ -47,7 +47,8 @@ final class PgViews {
                 Map.of(),
                 configuration,
                 answers ? Optional.of(SimClock.EPOCH.plusNanos(pg.startedAt)) : Optional.empty(),
-                OptionalInt.of(150_008), pg.sync.view(answers),
+                OptionalInt.of(150_008),
+                pg.sync.view(answers),
                 running && !answers ? Optional.of("PostgreSQL does not answer") : Optional.empty());
     }
 

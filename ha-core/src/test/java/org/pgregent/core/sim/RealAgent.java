@@ -61,7 +61,11 @@ class RealAgent implements SimAgent {
                 .map(pass -> pass.node().shutdownRequested()
                         && pass.cluster().members().stream()
                                 .anyMatch(m -> !m.name().equals(pass.node().name())
-                                        && pass.cluster().bindingSync(pass.settings()).map(sync -> sync.isMember(m.name())).orElse(true) && !m.tags().noFailover()))
+                                        && pass.cluster()
+                                                .bindingSync(pass.settings())
+                                                .map(sync -> sync.isMember(m.name()))
+                                                .orElse(true)
+                                        && !m.tags().noFailover()))
                 .orElse(false);
     }
 

@@ -71,7 +71,8 @@ final class Replication {
         standby.timelineSeen = Math.max(standby.timelineSeen, upstream.timelineSeen);
         standby.streaming = true;
         upstream.confirmed(node.name(), standby.wal.lsn());
-        if (!was) { upstream.sync.connects(node.name());
+        if (!was) {
+            upstream.sync.connects(node.name());
             cluster.trace().add(node.name(), "postgres: streams from " + source.name() + " at " + standby.wal);
         }
     }

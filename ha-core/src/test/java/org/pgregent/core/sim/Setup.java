@@ -157,8 +157,8 @@ record Setup(
             case 4 -> tags.put("nostream", node >= 2);
             case 5 -> tags.put("replicatefrom", "n" + Math.max(1, node));
             case 7 -> tags.put("nosync", node >= 2);
-case 8 -> tags.put("sync_priority", 2);
-default -> {
+            case 8 -> tags.put("sync_priority", 2);
+            default -> {
                 /* none */
             }
         }
@@ -205,12 +205,16 @@ default -> {
     }
 
     /** Seeds from 2,000,000 to 3,999,999 run with {@code failsafe_mode}. */
-boolean failsafeMode() { return (seed / 1_000_000 & 2) != 0; }
+    boolean failsafeMode() {
+        return (seed / 1_000_000 & 2) != 0;
+    }
 
-/** In seconds. */
-int stopTimeout() { return seed % 11 < 2 ? 15 : 0; }
+    /** In seconds. */
+    int stopTimeout() {
+        return seed % 11 < 2 ? 15 : 0;
+    }
 
-boolean isStrict() {
+    boolean isStrict() {
         return isSynchronous() && seed % 3 == 0;
     }
 

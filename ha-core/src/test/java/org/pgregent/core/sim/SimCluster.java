@@ -24,7 +24,7 @@ final class SimCluster {
     private final Replication replication = new Replication(this);
     private final FailsafeLedger failsafe = new FailsafeLedger(this);
     private final Ledger ledger;
-private final SyncPromise promise;
+    private final SyncPromise promise;
     private final Faults faults;
     private final Operator operator;
     private final Orders orders;
@@ -49,7 +49,8 @@ private final SyncPromise promise;
         this.decisions = new Trace(scheduler, false);
         this.network = new SimNetwork(scheduler, root.split(), setup.nodes());
         this.store = new SimStore(scheduler, BASE, setup.slack());
-        this.ledger = new Ledger(this); this.promise = new SyncPromise(this);
+        this.ledger = new Ledger(this);
+        this.promise = new SyncPromise(this);
         this.faults = new Faults(this, root.split());
         this.operator = new Operator(this);
         this.orders = new Orders(this);
@@ -104,9 +105,11 @@ private final SyncPromise promise;
         return failsafe;
     }
 
-    SyncPromise promise() { return promise; }
+    SyncPromise promise() {
+        return promise;
+    }
 
-Faults faults() {
+    Faults faults() {
         return faults;
     }
 
@@ -172,13 +175,18 @@ Faults faults() {
     void begin() {
         for (SimNode node : nodes) {
             scheduler.after(chance.nextLong(2000 * MILLI), node::startAgent);
-        } if (setup.isSynchronous()) { promise.meddle(); } tick();
+        }
+        if (setup.isSynchronous()) {
+            promise.meddle();
+        }
+        tick();
     }
 
     private void tick() {
         replication.turn();
         ledger.clientsWrite();
-        promise.check(); ledger.remember();
+        promise.check();
+        ledger.remember();
         orders.check();
         liveness.check();
         scheduler.after(60 * MILLI + chance.nextLong(80 * MILLI), this::tick);
@@ -255,6 +263,9 @@ Faults faults() {
                                 ? " " + pg.role.map(Object::toString).orElse("")
                                 : "")
                         + " '" + pg.control + "' at " + pg.wal + " from "
-                        + pg.upstream.map(u -> u.host()).orElse("nobody")); } } return promise.missing(primary.get());
+                        + pg.upstream.map(u -> u.host()).orElse("nobody"));
+            }
+        }
+        return promise.missing(primary.get());
     }
 }

@@ -110,7 +110,11 @@ final class SimDcs extends SimPort implements Dcs {
         }
         Reply<T> reply = new Reply<>();
         if (network.open(node.index(), network.store())) {
-            long late = !write ? 0 : what.endsWith("/sync") ? cluster.faults().strikes().latenessOfSync(node) : cluster.faults().lateness();
+            long late = !write
+                    ? 0
+                    : what.endsWith("/sync")
+                            ? cluster.faults().strikes().latenessOfSync(node)
+                            : cluster.faults().lateness();
             scheduler.after(network.latency() + late, () -> store.arrive(() -> answer(thread, reply, operation)));
         }
         while (!reply.done && scheduler.now() < deadline && !thread.isCancelled()) {

@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Timeline;
@@ -88,6 +87,7 @@ final class SimPeers extends SimPort implements Peers {
                 other.tags(),
                 pg.isUnreadable()
                         || other.agent().map(SimAgent::isOutsideFailsafe).orElse(false),
-                false, pg.sync.view(false).abstains());
+                false,
+                pg.sync.view(false).abstains());
     }
 }

@@ -1,8 +1,7 @@
 package org.pgregent.core.sim;
 
-import java.util.List;
-import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import org.pgregent.core.model.PostgresSettings;
@@ -10,6 +9,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
@@ -81,7 +81,10 @@ final class SimPostgres extends SimPort implements Postgres {
         if (pg.state == State.STOPPING || (pg.isAlive() && primary == pg.standbySignal)) {
             throw new PostgresException("a postmaster of this folder runs already, as something else");
         }
-        if (!pg.isAlive()) { pg.sync.starts(settings, primary); } if (!pg.isAlive() && !pg.start(primary, upstream)) {
+        if (!pg.isAlive()) {
+            pg.sync.starts(settings, primary);
+        }
+        if (!pg.isAlive() && !pg.start(primary, upstream)) {
             throw new PostgresException("could not start: no space left on device");
         }
         configuration = Optional.of(settings.fingerprint());
@@ -100,7 +103,9 @@ final class SimPostgres extends SimPort implements Postgres {
         if (!pg.isReplica()) {
             throw new PostgresException("no running standby to point elsewhere");
         }
-        pg.upstream = upstream; pg.sync.write(settings, true); pg.sync.reload();
+        pg.upstream = upstream;
+        pg.sync.write(settings, true);
+        pg.sync.reload();
         configuration = Optional.of(settings.fingerprint());
         leave(thread, "follow");
     }
@@ -180,7 +185,9 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no backup to copy from"));
         SimThread thread = enter("clone", 30 * MILLI);
-        requireFillable("clone"); pg.sync.freshCopy = settings.synchronous().isPresent(); SimNode from = cluster.node(source.host());
+        requireFillable("clone");
+        pg.sync.freshCopy = settings.synchronous().isPresent();
+        SimNode from = cluster.node(source.host());
         pg.folder = DataDir.UNFINISHED;
         work(thread, "pg_basebackup", 1500 * MILLI, 6000 * MILLI, timeout, () -> serves(from));
         pg.copied(from.postgres(), from.postgres().control);
@@ -245,7 +252,8 @@ final class SimPostgres extends SimPort implements Postgres {
                             "postgres: pg_rewind: source and target are on the same timeline, no rewind required");
         } else if (from.postgres().isCheckpointed()) {
             cluster.trace().add(node.name(), "postgres: rewound from " + pg.wal + " to " + from.postgres().wal);
-            pg.copied(from.postgres(), "in archive recovery"); pg.sync.freshCopy |= settings.synchronous().isPresent();
+            pg.copied(from.postgres(), "in archive recovery");
+            pg.sync.freshCopy |= settings.synchronous().isPresent();
         } else {
             // pg_rewind reads the source's timeline from its last checkpoint, so it finds no difference.
             cluster.trace().add(node.name(), "postgres: pg_rewind saw the source on its old timeline and did nothing");
@@ -287,7 +295,8 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         enter("apply configuration", 5 * MILLI).sleep(pg.writesFilesNanos);
         if (pg.diskFull()) {
-            throw new PostgresException("no space left on device"); }
+            throw new PostgresException("no space left on device");
+        }
         pg.sync.write(settings, pg.standbySignal);
         if (settings.replacesNames()) {
             requireAnswer(enter("reload", 50 * MILLI));
@@ -298,7 +307,8 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout) throws PostgresException, InterruptedException {
+    public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
+            throws PostgresException, InterruptedException {
         SimThread thread = enter("await names", 20 * MILLI);
         requireAnswer(thread);
         await(thread, "reading the names", timeout, () -> pg.sync.usesOnly(names, wereEmpty));

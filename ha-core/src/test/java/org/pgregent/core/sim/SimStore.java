@@ -75,7 +75,9 @@ final class SimStore {
                 base + "/history",
                 base + "/config",
                 base + "/initialize",
-                base + "/sync", base + "/failover"));
+                base + "/sync",
+                base + "/failsafe",
+                base + "/failover"));
     }
 
     void audit(java.util.function.Consumer<Landed> listener) {

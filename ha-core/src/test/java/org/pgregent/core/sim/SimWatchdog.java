@@ -19,7 +19,8 @@ final class SimWatchdog {
             return;
         }
         long then = ++epoch;
-        node.cluster().scheduler().at(trueNanos, () -> { if (epoch == then) {
+        node.cluster().scheduler().at(trueNanos, () -> {
+            if (epoch == then) {
                 resets++;
                 node.crashMachine();
             }

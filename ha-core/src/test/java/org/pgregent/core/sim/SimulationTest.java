@@ -56,12 +56,14 @@ class SimulationTest {
         assertThat(sums[4]).as("restarts that a person ordered").isGreaterThan(SEEDS);
         assertThat(sums[5]).as("fresh copies that a person ordered").isGreaterThan(SEEDS / 5);
         assertThat(sums[3]).as("those after which another led, of " + sums[2]).isGreaterThan(sums[2] * 9 / 10);
-        decided.addAll(rulesOfSeeds(1_000_001, 60)); decided.addAll(rulesOfSeeds(2_000_001, 40)); decided.addAll(rulesOfSeeds(3_000_001, 15));
+        decided.addAll(rulesOfSeeds(1_000_001, 60));
+        decided.addAll(rulesOfSeeds(2_000_001, 40));
+        decided.addAll(rulesOfSeeds(3_000_001, 15));
         assertEveryRuleDecided(decided);
     }
 
     /** The millions choose synchronous mode, failsafe mode, or both. */
-private static Set<String> rulesOfSeeds(long first, int count) {
+    private static Set<String> rulesOfSeeds(long first, int count) {
         Set<String> decided = new TreeSet<>();
         Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run())
                 .untilFirstFailure(first, count, result -> decided.addAll(result.rules()));

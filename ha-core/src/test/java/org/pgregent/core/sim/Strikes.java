@@ -52,7 +52,8 @@ final class Strikes {
         if (call.equals("put /service/sim/leader")
                 && cluster.store().holder().isEmpty()
                 && does(Fault.FREEZE_BETWEEN_CALLS)
-                && chance.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) { overtake(node);
+                && chance.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) {
+            overtake(node);
         } else if (does(Fault.FREEZE_BETWEEN_CALLS) && chance.nextInt(matters ? 150 : 4000) == 0) {
             faults.freeze(node, cluster.scheduler().now() + faults.duration(), " at: " + call);
         }
@@ -94,7 +95,10 @@ final class Strikes {
      */
     void promotionBegins(SimNode node, long nanos) {
         long ttl = cluster.setup().ttl().toNanos();
-        boolean outlivesTheLease = nanos > ttl; if (cluster.promise().isActive() && does(Fault.NODE_CRASH) && chance.nextInt(3) == 0) { soonAfterItsPromotion(node); }
+        boolean outlivesTheLease = nanos > ttl;
+        if (cluster.promise().isActive() && does(Fault.NODE_CRASH) && chance.nextInt(3) == 0) {
+            soonAfterItsPromotion(node);
+        }
         if (faults.isOn() && outlivesTheLease && does(Fault.PAUSE) && chance.nextBoolean()) {
             faults.pause();
             cluster.scheduler().after(ttl, () -> {
@@ -129,7 +133,8 @@ final class Strikes {
         cluster.scheduler().after(chance.nextLong(6 * SECOND), () -> {
             if (faults.isOn()) {
                 long back = chance.nextLong(cluster.setup().ttl().toNanos() / 2);
-                cluster.nodes().stream().filter(other -> other != node).forEach(other -> cluster.scheduler().after(back, other::startAgent));
+                cluster.nodes().stream().filter(other -> other != node).forEach(other -> cluster.scheduler()
+                        .after(back, other::startAgent));
                 faults.crashMachine(node, cluster.scheduler().now() + 2 * faults.duration());
             }
         });

@@ -1,41 +1,41 @@
 package org.pgregent.core.sim;
 
-import org.pgregent.core.decide.SyncMemory;
-import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.Versioned;
-import org.pgregent.core.race.Eligibility;
-import org.pgregent.core.model.Timeline;
-import java.util.stream.Stream;
-import org.pgregent.core.race.Candidate;
-import org.pgregent.core.model.SyncSettings;
-import java.util.stream.Collectors;
-import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.core.agent.AgentTrials;
-import org.pgregent.core.model.StandbyNames;
-import org.pgregent.core.decide.Action;
-import java.util.Optional;
-import org.pgregent.core.model.SyncView;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.dcs.spi.Lease;
-import java.util.Map;
-import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.core.agent.Ports;
-import org.pgregent.core.model.NodeName;
-import org.pgregent.core.agent.LocalNode;
-import org.pgregent.dcs.spi.Expect;
-import java.util.List;
-import org.pgregent.core.sync.Standbys;
-import org.pgregent.core.model.PeerAnswers.PeerAnswer;
-import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.decide.Rule;
-import java.time.Duration;
-import java.util.function.Function;
-import org.pgregent.core.decide.Decision;
-import org.pgregent.core.rules.RuleBook;
 import java.lang.reflect.RecordComponent;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.function.BiFunction;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.agent.AgentTrials;
+import org.pgregent.core.agent.LocalNode;
+import org.pgregent.core.agent.Ports;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Rule;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.decide.SyncMemory;
 import org.pgregent.core.decide.SyncMemory.Phase;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncSettings;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.Versioned;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.rules.RuleBook;
+import org.pgregent.core.sync.Standbys;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.WriteResult;
 
 /** Each leaves out one rule of synchronous replication; {@code docs/adr/0016-synchronous-replication.md} lists them. */
 final class SyncMutants {
@@ -43,99 +43,280 @@ final class SyncMutants {
     private SyncMutants() {}
 
     static List<Mutant> all() {
-        return Stream.of(orderOfWrites(), catchingUp(), promotion(), election(), strictMode()).flatMap(List::stream).toList();
+        return Stream.of(orderOfWrites(), catchingUp(), promotion(), election(), strictMode())
+                .flatMap(List::stream)
+                .toList();
     }
 
     private static List<Mutant> orderOfWrites() {
         return List.of(
-                first("add-first", Invariant.SYNC_COVERS, "a standby enters the key sync before the names", s -> s.sync()
-                        .filter(key -> isPrimary(s) && key.voters().isEmpty() && !Standbys.wanted(s, key).isEmpty())
-                        .flatMap(key -> write(s, with(key, "voters", Standbys.wanted(s, key).standbys())))),
-                first("remove-first", Invariant.SYNC_COVERS, "a standby leaves the names before the key sync", s -> s.sync()
-                        .filter(key -> isPrimary(s) && !s.settings().sync().strict())
-                        .map(key -> Standbys.wanted(s, key))
-                        .filter(wanted -> !wanted.equals(s.postgres().sync().names()))
-                        .flatMap(wanted -> s.start(new Action.SetStandbyNames(wanted), "names first"))),
-                Mutant.ports("sync-version", Invariant.SYNC_COVERS, "the key sync is written whatever its version", (node, p) -> Wrappers.with(p, new Wrappers.OtherDcs(p.dcs()) {
-                    @Override
-                    public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout) throws DcsException {
-                        return real.put(key, value, key.endsWith("/sync") ? Expect.anything() : expect, lease, timeout);
-                    }
-                })),
-                first("map", Invariant.SYNC_ELECTS, "an absent voter leaves the failsafe key before the key sync", s -> s.cluster().failsafe()
-                        .filter(key -> isPrimary(s))
-                        .flatMap(key -> key.value().apiUrls().keySet().stream().map(NodeName::new).filter(name -> s.cluster().member(name).isEmpty()).findFirst()
-                                .flatMap(absent -> s.then(new Action.WriteFailsafe(key.value().without(absent), Optional.of(key.version())), "a mutant writes")))),
-                seeing("settle", Invariant.SYNC_COVERS, "a write of the key sync without an answer counts as failed", s -> with(s, "memory.sync.openVersion", Optional.of("none"))),
-                seeing("one-name", Invariant.SYNC_COVERS, "a foreign connection with a member's name is overlooked",
-                        s -> with(s, "node.postgres.sync.senders", s.postgres().sync().senders().stream().filter(sender -> sender.slot().isPresent()).toList())));
+                first(
+                        "add-first",
+                        Invariant.SYNC_COVERS,
+                        "a standby enters the key sync before the names",
+                        s -> s.sync()
+                                .filter(key -> isPrimary(s)
+                                        && key.voters().isEmpty()
+                                        && !Standbys.wanted(s, key).isEmpty())
+                                .flatMap(key -> write(
+                                        s,
+                                        with(
+                                                key,
+                                                "voters",
+                                                Standbys.wanted(s, key).standbys())))),
+                first(
+                        "remove-first",
+                        Invariant.SYNC_COVERS,
+                        "a standby leaves the names before the key sync",
+                        s -> s.sync()
+                                .filter(key ->
+                                        isPrimary(s) && !s.settings().sync().strict())
+                                .map(key -> Standbys.wanted(s, key))
+                                .filter(wanted ->
+                                        !wanted.equals(s.postgres().sync().names()))
+                                .flatMap(wanted -> s.start(new Action.SetStandbyNames(wanted), "names first"))),
+                Mutant.ports(
+                        "sync-version",
+                        Invariant.SYNC_COVERS,
+                        "the key sync is written whatever its version",
+                        (node, p) -> Wrappers.with(p, new Wrappers.OtherDcs(p.dcs()) {
+                            @Override
+                            public WriteResult put(
+                                    String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                                    throws DcsException {
+                                return real.put(
+                                        key, value, key.endsWith("/sync") ? Expect.anything() : expect, lease, timeout);
+                            }
+                        })),
+                first(
+                        "map",
+                        Invariant.SYNC_ELECTS,
+                        "an absent voter leaves the failsafe key before the key sync",
+                        s -> s.cluster()
+                                .failsafe()
+                                .filter(key -> isPrimary(s))
+                                .flatMap(key -> key.value().apiUrls().keySet().stream()
+                                        .map(NodeName::new)
+                                        .filter(name -> s.cluster().member(name).isEmpty())
+                                        .findFirst()
+                                        .flatMap(absent -> s.then(
+                                                new Action.WriteFailsafe(
+                                                        key.value().without(absent), Optional.of(key.version())),
+                                                "a mutant writes")))),
+                seeing(
+                        "settle",
+                        Invariant.SYNC_COVERS,
+                        "a write of the key sync without an answer counts as failed",
+                        s -> with(s, "memory.sync.openVersion", Optional.of("none"))),
+                seeing(
+                        "one-name",
+                        Invariant.SYNC_COVERS,
+                        "a foreign connection with a member's name is overlooked",
+                        s -> with(
+                                s,
+                                "node.postgres.sync.senders",
+                                s.postgres().sync().senders().stream()
+                                        .filter(sender -> sender.slot().isPresent())
+                                        .toList())));
     }
 
     private static List<Mutant> catchingUp() {
         return List.of(
-                Mutant.ports("sync-reload", Invariant.SYNC_COVERS, "names count as in force when SHOW has them", (node, p) -> Wrappers.changing(p, "awaitStandbyNames", (real, args, call) -> null)),
-                Mutant.agent("sync-marker", Invariant.SYNC_COVERS, "the marker is taken when the names are changed", (local, p) -> {
-                    Lsn[] atTheChange = {Lsn.ZERO};
-                    return agent(local, p, s -> Optional.empty(), s -> {
-                        if (!s.busy() && !s.memory().sync().has(s.postgres().sync().names(), Phase.IN_FORCE) && s.node().task().filter(t -> t.kind() == TaskKind.SET_STANDBY_NAMES).isPresent()) {
-                            atTheChange[0] = s.postgres().wal().position().orElse(Lsn.ZERO);
-                        }
-                        return withMarker(s, atTheChange[0]);
-                    });
-                }),
-                seeing("confirm", Invariant.SYNC_COVERS, "a standby need not reach the marker", s -> withMarker(s, Lsn.ZERO)),
-                Mutant.world("sync-flush", Invariant.SYNC_COVERS, "written WAL counts as flushed", cluster -> cluster.nodes().forEach(n -> n.postgres().sync.showsWritten = true)),
-                Mutant.ports("sync-copy", Invariant.SYNC_COVERS, "a fresh copy races and votes at once", (node, p) -> Wrappers.changing(p, "cloneFrom", (real, args, call) -> {
-                    call.call();
-                    real.noteCaughtUp();
-                    return null;
-                })));
+                Mutant.ports(
+                        "sync-reload",
+                        Invariant.SYNC_COVERS,
+                        "names count as in force when SHOW has them",
+                        (node, p) -> Wrappers.changing(p, "awaitStandbyNames", (real, args, call) -> null)),
+                Mutant.agent(
+                        "sync-marker",
+                        Invariant.SYNC_COVERS,
+                        "the marker is taken when the names are changed",
+                        (local, p) -> {
+                            Lsn[] atTheChange = {Lsn.ZERO};
+                            return agent(local, p, s -> Optional.empty(), s -> {
+                                if (!s.busy()
+                                        && !s.memory()
+                                                .sync()
+                                                .has(s.postgres().sync().names(), Phase.IN_FORCE)
+                                        && s.node()
+                                                .task()
+                                                .filter(t -> t.kind() == TaskKind.SET_STANDBY_NAMES)
+                                                .isPresent()) {
+                                    atTheChange[0] =
+                                            s.postgres().wal().position().orElse(Lsn.ZERO);
+                                }
+                                return withMarker(s, atTheChange[0]);
+                            });
+                        }),
+                seeing(
+                        "confirm",
+                        Invariant.SYNC_COVERS,
+                        "a standby need not reach the marker",
+                        s -> withMarker(s, Lsn.ZERO)),
+                Mutant.world(
+                        "sync-flush", Invariant.SYNC_COVERS, "written WAL counts as flushed", cluster -> cluster.nodes()
+                                .forEach(n -> n.postgres().sync.showsWritten = true)),
+                Mutant.ports(
+                        "sync-copy",
+                        Invariant.SYNC_COVERS,
+                        "a fresh copy races and votes at once",
+                        (node, p) -> Wrappers.changing(p, "cloneFrom", (real, args, call) -> {
+                            call.call();
+                            real.noteCaughtUp();
+                            return null;
+                        })));
     }
 
     private static List<Mutant> promotion() {
         return List.of(
-                seeing("claim", Invariant.SYNC_COVERS, "a new leader promotes before it writes the key sync",
-                        s -> isBeingPromoted(s) ? with(s, "cluster.sync", s.sync().map(key -> new Versioned<>(key.claimedBy(s.me()), "0"))) : s),
-                first("keep", Invariant.SYNC_ELECTS, "a new leader removes all voters before it promotes", s -> unclaimed(s).flatMap(key -> write(s, SyncView.alone(s.me())))),
-                seeing("names-first", Invariant.SYNC_COVERS, "a new leader promotes before it sets the names", s -> isBeingPromoted(s)
-                        ? with(s, "memory.sync.names", s.sync().map(key -> new SyncMemory.Names(key.leastNames(s.settings().sync()), Optional.empty(), Phase.IN_FORCE, true, Map.of())))
-                        : s),
-                first("last-check", Invariant.SYNC_COVERS, "the winner of the race does not check again before it writes the key sync", s -> unclaimed(s).flatMap(key -> write(s, key.claimedBy(s.me())))));
+                seeing(
+                        "claim",
+                        Invariant.SYNC_COVERS,
+                        "a new leader promotes before it writes the key sync",
+                        s -> isBeingPromoted(s)
+                                ? with(
+                                        s,
+                                        "cluster.sync",
+                                        s.sync().map(key -> new Versioned<>(key.claimedBy(s.me()), "0")))
+                                : s),
+                first(
+                        "keep",
+                        Invariant.SYNC_ELECTS,
+                        "a new leader removes all voters before it promotes",
+                        s -> unclaimed(s).flatMap(key -> write(s, SyncView.alone(s.me())))),
+                seeing(
+                        "names-first",
+                        Invariant.SYNC_COVERS,
+                        "a new leader promotes before it sets the names",
+                        s -> isBeingPromoted(s)
+                                ? with(
+                                        s,
+                                        "memory.sync.names",
+                                        s.sync()
+                                                .map(key -> new SyncMemory.Names(
+                                                        key.leastNames(
+                                                                s.settings().sync()),
+                                                        Optional.empty(),
+                                                        Phase.IN_FORCE,
+                                                        true,
+                                                        Map.of())))
+                                : s),
+                first(
+                        "last-check",
+                        Invariant.SYNC_COVERS,
+                        "the winner of the race does not check again before it writes the key sync",
+                        s -> unclaimed(s).flatMap(key -> write(s, key.claimedBy(s.me())))));
     }
 
     private static List<Mutant> election() {
         return List.of(
-                seeing("members", Invariant.SYNC_COVERS, "an asynchronous standby races", s -> s.settings().sync().isQuorum() ? s : asVoter(s)),
-                seeing("outsider", Invariant.SYNC_COVERS, "a node outside of the key sync needs no more votes than a voter", s -> s.settings().sync().isQuorum() ? asVoter(s) : s),
-                answering("votes", "a member that does not answer counts as a vote", (node, answer) -> answer.reachable() ? answer
-                        : with(with(answer, "position", Optional.of(new Lsn(1))), "timeline", Optional.of(new Timeline(1)))),
-                answering("timeline", "positions are compared without their timelines", (node, answer) -> node.postgres().wal == null || answer.writable() ? answer
-                        : with(answer, "timeline", Optional.of(new Timeline(node.postgres().wal.branch().timeline())))),
-                answering("replay", "a restarted standby votes before it has replayed its own WAL", (node, answer) -> with(answer, "abstains", node.cluster().node(answer.name().value()).postgres().sync.freshCopy)),
-                seeing("returns", Invariant.SYNC_ELECTS, "the leader in the key sync races like a voter", s -> s.nobodyLeads() && s.sync().filter(key -> key.isLeader(s.me())).isPresent()
-                        ? with(s, "cluster.sync", s.cluster().sync().map(key -> with(key, "value", key.value().claimedBy(new NodeName("n0")))))
-                        : s),
-                first("lag", Invariant.SYNC_ELECTS, "maximum_lag_on_failover bars members of the key sync",
-                        s -> s.nobodyLeads() && s.postgres().isReplica() && Eligibility.lag(Candidate.of(s.node()), s.cluster()) > s.settings().maximumLagOnFailover()
+                seeing(
+                        "members",
+                        Invariant.SYNC_COVERS,
+                        "an asynchronous standby races",
+                        s -> s.settings().sync().isQuorum() ? s : asVoter(s)),
+                seeing(
+                        "outsider",
+                        Invariant.SYNC_COVERS,
+                        "a node outside of the key sync needs no more votes than a voter",
+                        s -> s.settings().sync().isQuorum() ? asVoter(s) : s),
+                answering(
+                        "votes",
+                        "a member that does not answer counts as a vote",
+                        (node, answer) -> answer.reachable()
+                                ? answer
+                                : with(
+                                        with(answer, "position", Optional.of(new Lsn(1))),
+                                        "timeline",
+                                        Optional.of(new Timeline(1)))),
+                answering(
+                        "timeline",
+                        "positions are compared without their timelines",
+                        (node, answer) -> node.postgres().wal == null || answer.writable()
+                                ? answer
+                                : with(
+                                        answer,
+                                        "timeline",
+                                        Optional.of(new Timeline(
+                                                node.postgres().wal.branch().timeline())))),
+                answering(
+                        "replay",
+                        "a restarted standby votes before it has replayed its own WAL",
+                        (node, answer) -> with(
+                                answer,
+                                "abstains",
+                                node.cluster().node(answer.name().value()).postgres().sync.freshCopy)),
+                seeing(
+                        "returns",
+                        Invariant.SYNC_ELECTS,
+                        "the leader in the key sync races like a voter",
+                        s -> s.nobodyLeads()
+                                        && s.sync()
+                                                .filter(key -> key.isLeader(s.me()))
+                                                .isPresent()
+                                ? with(
+                                        s,
+                                        "cluster.sync",
+                                        s.cluster()
+                                                .sync()
+                                                .map(key -> with(
+                                                        key,
+                                                        "value",
+                                                        key.value().claimedBy(new NodeName("n0")))))
+                                : s),
+                first(
+                        "lag",
+                        Invariant.SYNC_ELECTS,
+                        "maximum_lag_on_failover bars members of the key sync",
+                        s -> s.nobodyLeads()
+                                        && s.postgres().isReplica()
+                                        && Eligibility.lag(Candidate.of(s.node()), s.cluster())
+                                                > s.settings().maximumLagOnFailover()
                                 ? s.waitBecause("My wal position exceeds maximum replication lag")
                                 : Optional.empty()),
-                seeing("ignored", Invariant.SYNC_KEPT, "standbys know nothing of synchronous mode",
-                        s -> s.postgres().isPrimary() ? s : with(with(s, "settings.sync.mode", SyncSettings.Mode.OFF), "cluster.sync", Optional.empty())));
+                seeing(
+                        "ignored",
+                        Invariant.SYNC_KEPT,
+                        "standbys know nothing of synchronous mode",
+                        s -> s.postgres().isPrimary()
+                                ? s
+                                : with(
+                                        with(s, "settings.sync.mode", SyncSettings.Mode.OFF),
+                                        "cluster.sync",
+                                        Optional.empty())));
     }
 
     private static List<Mutant> strictMode() {
         return List.of(
-                seeing("never-empty", Invariant.STRICT_ON_TWO, "the names are emptied in strict mode", s -> isPrimary(s) && !s.postgres().sync().clientsHeld() ? with(s, "settings.sync.strict", false) : s),
+                seeing(
+                        "never-empty",
+                        Invariant.STRICT_ON_TWO,
+                        "the names are emptied in strict mode",
+                        s -> isPrimary(s) && !s.postgres().sync().clientsHeld()
+                                ? with(s, "settings.sync.strict", false)
+                                : s),
                 admitsAfter("gate-restart", TaskKind.RESTART_PRIMARY),
                 admitsAfter("gate-promotion", TaskKind.PROMOTE),
-                seeing("new-line", Invariant.STRICT_ON_TWO, "clients are admitted when a standby has the former timeline", s -> s.postgres().sync().clientsHeld() && !s.postgres().history().isEmpty()
-                        ? withMarker(s, s.postgres().history().get(s.postgres().history().size() - 1).switchPoint())
-                        : s));
+                seeing(
+                        "new-line",
+                        Invariant.STRICT_ON_TWO,
+                        "clients are admitted when a standby has the former timeline",
+                        s -> s.postgres().sync().clientsHeld()
+                                        && !s.postgres().history().isEmpty()
+                                ? withMarker(
+                                        s,
+                                        s.postgres()
+                                                .history()
+                                                .get(s.postgres().history().size() - 1)
+                                                .switchPoint())
+                                : s));
     }
 
     private static Mutant admitsAfter(String rule, TaskKind kind) {
-        return first(rule, Invariant.STRICT_ON_TWO, "clients are admitted at once after: " + kind.words(),
-                s -> s.node().task().filter(task -> task.kind() == kind && isPrimary(s)).flatMap(task -> s.start(new Action.AdmitClients(), "admitting")));
+        return first(rule, Invariant.STRICT_ON_TWO, "clients are admitted at once after: " + kind.words(), s -> s.node()
+                .task()
+                .filter(task -> task.kind() == kind && isPrimary(s))
+                .flatMap(task -> s.start(new Action.AdmitClients(), "admitting")));
     }
 
     private static boolean isPrimary(Situation s) {
@@ -155,32 +336,65 @@ final class SyncMutants {
     }
 
     private static Situation asVoter(Situation s) {
-        return s.syncAdmits(s.me()) ? s
-                : with(s, "cluster.sync", s.cluster().sync().map(key -> with(key, "value.voters", StandbyNames.setOf(Stream.concat(key.value().voters().stream(), Stream.of(s.me().value()))))));
+        return s.syncAdmits(s.me())
+                ? s
+                : with(
+                        s,
+                        "cluster.sync",
+                        s.cluster()
+                                .sync()
+                                .map(key -> with(
+                                        key,
+                                        "value.voters",
+                                        StandbyNames.setOf(Stream.concat(
+                                                key.value().voters().stream(), Stream.of(s.me().value()))))));
     }
 
     private static Situation withMarker(Situation s, Lsn marker) {
-        return with(s, "memory.sync.names", s.memory().sync().names().map(names -> with(names, "markers", names.markers().keySet().stream().collect(Collectors.toMap(pid -> pid, pid -> marker)))));
+        return with(
+                s,
+                "memory.sync.names",
+                s.memory()
+                        .sync()
+                        .names()
+                        .map(names -> with(
+                                names,
+                                "markers",
+                                names.markers().keySet().stream()
+                                        .collect(Collectors.toMap(pid -> pid, pid -> marker)))));
     }
 
     private static Mutant answering(String rule, String mistake, BiFunction<SimNode, PeerAnswer, PeerAnswer> change) {
-        return Mutant.ports("sync-" + rule, Invariant.SYNC_COVERS, mistake, (node, p) -> Wrappers.answering(p, answer -> change.apply(node, answer)));
+        return Mutant.ports(
+                "sync-" + rule,
+                Invariant.SYNC_COVERS,
+                mistake,
+                (node, p) -> Wrappers.answering(p, answer -> change.apply(node, answer)));
     }
 
     /** A wrong rule comes before the book. */
-    private static Mutant first(String rule, String invariant, String mistake, Function<Situation, Optional<Decision>> wrong) {
+    private static Mutant first(
+            String rule, String invariant, String mistake, Function<Situation, Optional<Decision>> wrong) {
         return Mutant.agent("sync-" + rule, invariant, mistake, (local, p) -> agent(local, p, wrong, s -> s));
     }
 
     /** The book decides on a wrong view. */
     private static Mutant seeing(String rule, String invariant, String mistake, UnaryOperator<Situation> view) {
-        return Mutant.agent("sync-" + rule, invariant, mistake, (local, p) -> agent(local, p, s -> Optional.empty(), view));
+        return Mutant.agent(
+                "sync-" + rule, invariant, mistake, (local, p) -> agent(local, p, s -> Optional.empty(), view));
     }
 
-    private static SimAgent agent(LocalNode local, Ports ports, Function<Situation, Optional<Decision>> wrong, UnaryOperator<Situation> view) {
+    private static SimAgent agent(
+            LocalNode local,
+            Ports ports,
+            Function<Situation, Optional<Decision>> wrong,
+            UnaryOperator<Situation> view) {
         Rule book = Rule.rule("the book", s -> {
             Situation seen = view.apply(s);
-            return RuleBook.RULES.stream().filter(rule -> rule.inPause() || !s.paused()).flatMap(rule -> rule.applies().apply(seen).stream()).findFirst();
+            return RuleBook.RULES.stream()
+                    .filter(rule -> rule.inPause() || !s.paused())
+                    .flatMap(rule -> rule.applies().apply(seen).stream())
+                    .findFirst();
         });
         return new RealAgent(AgentTrials.withRules(local, ports, List.of(Rule.rule("the mistake", wrong), book)));
     }
@@ -194,9 +408,14 @@ final class SyncMutants {
         try {
             for (int i = 0; i < parts.length; i++) {
                 Object old = parts[i].getAccessor().invoke(record);
-                values[i] = !parts[i].getName().equals(steps[0]) ? old : steps.length == 1 ? value : with(old, steps[1], value);
+                values[i] = !parts[i].getName().equals(steps[0])
+                        ? old
+                        : steps.length == 1 ? value : with(old, steps[1], value);
             }
-            return (T) record.getClass().getConstructor(Stream.of(parts).map(RecordComponent::getType).toArray(Class<?>[]::new)).newInstance(values);
+            return (T) record.getClass()
+                    .getConstructor(
+                            Stream.of(parts).map(RecordComponent::getType).toArray(Class<?>[]::new))
+                    .newInstance(values);
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(path, e);
         }

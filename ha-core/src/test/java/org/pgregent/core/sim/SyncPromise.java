@@ -1,13 +1,13 @@
 package org.pgregent.core.sim;
 
-import org.pgregent.core.model.StandbyNames;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.util.SplittableRandom;
-import java.util.Optional;
-import com.fasterxml.jackson.databind.JsonNode;
-import java.util.List;
 import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.util.List;
+import java.util.Optional;
+import java.util.SplittableRandom;
 import java.util.stream.Stream;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.sim.Branch.Point;
 
 /**
@@ -49,7 +49,9 @@ final class SyncPromise {
         }
         boolean twice = cluster.nodes().stream().anyMatch(node -> node != primary && !lacks(node, wal));
         if (strict && !twice && cluster.scheduler().now() > excusedUntil) {
-            cluster.violated(Invariant.STRICT_ON_TWO, "clients of " + primary.name() + " rely on " + wal + ", which no standby has");
+            cluster.violated(
+                    Invariant.STRICT_ON_TWO,
+                    "clients of " + primary.name() + " rely on " + wal + ", which no standby has");
         }
     }
 
@@ -63,7 +65,9 @@ final class SyncPromise {
 
     void becamePrimary(SimNode node) {
         promised.filter(last -> !last.isPrefixOf(node.postgres().wal))
-                .ifPresent(last -> cluster.violated(Invariant.SYNC_KEPT, node.name() + " is primary at " + node.postgres().wal + " without the commit at " + last));
+                .ifPresent(last -> cluster.violated(
+                        Invariant.SYNC_KEPT,
+                        node.name() + " is primary at " + node.postgres().wal + " without the commit at " + last));
         if (!node.postgres().sync.clientsHeld) {
             admitsClients(node);
         }
@@ -80,10 +84,17 @@ final class SyncPromise {
             return;
         }
         Key next = parse(value.get());
-        boolean claim = key.filter(former -> former.leader() != next.leader()).isPresent() && next.leader().postgres().standbySignal;
-        if (cluster.orders().wasForcedLately(next.leader()) && next.voters().isEmpty() && next.leader().postgres().standbySignal) {
-            promised = Optional.empty(); cluster.ledger().lossAccepted(); } else if (claim && next.voters().size() < key.get().voters().size()) {
-            cluster.violated(Invariant.SYNC_ELECTS, "if " + next.leader().name() + " dies during its promotion, former members cannot replace it");
+        boolean claim = key.filter(former -> former.leader() != next.leader()).isPresent()
+                && next.leader().postgres().standbySignal;
+        if (cluster.orders().wasForcedLately(next.leader())
+                && next.voters().isEmpty()
+                && next.leader().postgres().standbySignal) {
+            promised = Optional.empty();
+            cluster.ledger().lossAccepted();
+        } else if (claim && next.voters().size() < key.get().voters().size()) {
+            cluster.violated(
+                    Invariant.SYNC_ELECTS,
+                    "if " + next.leader().name() + " dies during its promotion, former members cannot replace it");
         }
         key = Optional.of(next);
         check();
@@ -95,7 +106,11 @@ final class SyncPromise {
             return new Key(
                     cluster.node(json.get("leader").asText()),
                     json.get("quorum").asInt(),
-                    json.hasNonNull("sync_standby") ? Stream.of(json.get("sync_standby").asText().split(",")).map(cluster::node).toList() : List.of());
+                    json.hasNonNull("sync_standby")
+                            ? Stream.of(json.get("sync_standby").asText().split(","))
+                                    .map(cluster::node)
+                                    .toList()
+                            : List.of());
         } catch (JsonProcessingException broken) {
             throw new IllegalStateException("the key sync is not JSON: " + text, broken);
         }
@@ -103,9 +118,12 @@ final class SyncPromise {
 
     /** After a write of one of the two keys. */
     void checkFailsafeKey() {
-        cluster.store().text(SimCluster.BASE + "/failsafe").ifPresent(map -> key.stream().flatMap(now -> now.voters().stream())
+        cluster.store().text(SimCluster.BASE + "/failsafe").ifPresent(map -> key.stream()
+                .flatMap(now -> now.voters().stream())
                 .filter(voter -> !map.contains('"' + voter.name() + '"'))
-                .forEach(voter -> cluster.violated(Invariant.SYNC_ELECTS, "the voter " + voter.name() + " may not lead, by the failsafe key " + map)));
+                .forEach(voter -> cluster.violated(
+                        Invariant.SYNC_ELECTS,
+                        "the voter " + voter.name() + " may not lead, by the failsafe key " + map)));
     }
 
     void check() {
@@ -113,11 +131,19 @@ final class SyncPromise {
             return;
         }
         Key now = key.orElseThrow();
-        List<String> without = now.voters().stream().filter(node -> lacks(node, promised.get())).map(SimNode::name).toList();
+        List<String> without = now.voters().stream()
+                .filter(node -> lacks(node, promised.get()))
+                .map(SimNode::name)
+                .toList();
         if (without.size() > now.quorum() || lacks(now.leader(), promised.get())) {
             cluster.violated(
                     Invariant.SYNC_COVERS,
-                    "%s could elect a leader without the commit at %s".formatted(without.size() > now.quorum() ? without : now.leader().name(), promised.get()));
+                    "%s could elect a leader without the commit at %s"
+                            .formatted(
+                                    without.size() > now.quorum()
+                                            ? without
+                                            : now.leader().name(),
+                                    promised.get()));
         }
     }
 
@@ -128,27 +154,37 @@ final class SyncPromise {
 
     private boolean takesPart(SimNode node) {
         PgServer pg = node.postgres();
-        return pg.wal != null && !pg.sync.freshCopy && pg.systemId.equals(cluster.ledger().clusterId());
+        return pg.wal != null
+                && !pg.sync.freshCopy
+                && pg.systemId.equals(cluster.ledger().clusterId());
     }
 
     /** Whether these nodes must elect one of them: the leader in the key sync is among them, or enough voters that reach each other. */
     boolean canElect(List<SimNode> living) {
-        List<SimNode> fit = living.stream().filter(node -> takesPart(node) && node.postgres().isReplica() && !node.isForbidden()).toList();
-        return cluster.operator().wantsSynchronousMode() && key.filter(now -> {
-                    List<SimNode> voters = now.voters().stream().filter(fit::contains).toList();
-                    boolean connected = voters.stream().allMatch(one -> voters.stream().allMatch(other -> cluster.replication().reaches(one, other)));
-                    return fit.contains(now.leader()) || connected && voters.size() > now.quorum();
-                })
-                .isPresent();
+        List<SimNode> fit = living.stream()
+                .filter(node -> takesPart(node) && node.postgres().isReplica() && !node.isForbidden())
+                .toList();
+        return cluster.operator().wantsSynchronousMode()
+                && key.filter(now -> {
+                            List<SimNode> voters =
+                                    now.voters().stream().filter(fit::contains).toList();
+                            boolean connected = voters.stream().allMatch(one -> voters.stream()
+                                    .allMatch(other -> cluster.replication().reaches(one, other)));
+                            return fit.contains(now.leader()) || connected && voters.size() > now.quorum();
+                        })
+                        .isPresent();
     }
 
     /** What a healed cluster lacks. */
     Optional<String> missing(SimNode primary) {
         PgServer pg = primary.postgres();
-        if (pg.sync.clientsHeld || pg.sync.acknowledged() < pg.wal.lsn() - 2 * cluster.setup().commitBytes()) {
+        if (pg.sync.clientsHeld
+                || pg.sync.acknowledged() < pg.wal.lsn() - 2 * cluster.setup().commitBytes()) {
             return Optional.of("commits on " + primary.name() + " hang, or clients are refused");
         }
-        boolean canFailOver = key.filter(now -> now.leader() == primary && now.voters().size() > now.quorum()).isPresent();
+        boolean canFailOver = key.filter(
+                        now -> now.leader() == primary && now.voters().size() > now.quorum())
+                .isPresent();
         return cluster.operator().wantsSynchronousMode() != canFailOver || !canFailOver && !pg.sync.inFile.isEmpty()
                 ? Optional.of("the key sync or the names do not follow synchronous_mode")
                 : Optional.empty();
@@ -168,7 +204,8 @@ final class SyncPromise {
 
     private void behindTheBack(SimNode primary) {
         PgSync sync = primary.postgres().sync;
-        excusedUntil = cluster.scheduler().now() + 2 * cluster.setup().loopWait().toNanos() + 10 * SECOND;
+        excusedUntil =
+                cluster.scheduler().now() + 2 * cluster.setup().loopWait().toNanos() + 10 * SECOND;
         if (chance.nextBoolean()) {
             sync.foreign = sync.inFile.standbys().stream().findFirst();
             cluster.trace().add("person", "starts pg_receivewal with the name " + sync.foreign);
@@ -186,7 +223,10 @@ final class SyncPromise {
         switch (choice) {
             case 0 -> operator.set("synchronous_node_count", 1 + chance.nextInt(3));
             case 1 -> operator.set("synchronous_mode", chance.nextBoolean() ? "quorum" : "on");
-            case 2 -> operator.set("maximum_lag_on_syncnode", chance.nextInt(2) * 20 * cluster.setup().commitBytes());
+            case 2 ->
+                operator.set(
+                        "maximum_lag_on_syncnode",
+                        chance.nextInt(2) * 20 * cluster.setup().commitBytes());
             case 3 -> operator.set("synchronous_mode_strict", chance.nextBoolean());
             default -> operator.set("synchronous_mode", "off");
         }

@@ -1,12 +1,13 @@
 package org.pgregent.core.sim;
 
-import java.util.Optional;
-import org.junit.jupiter.api.TestFactory;
-import java.util.Map;
-import java.util.stream.Stream;
-import java.util.List;
-import org.junit.jupiter.api.DynamicTest;
 import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.TestFactory;
 
 /** Mistakes that few seeds find. Each has a story that the agent survives, and in which the mutant breaks its invariant. */
 class SyncStoriesTest {
@@ -32,11 +33,14 @@ class SyncStoriesTest {
 
     @TestFactory
     Stream<DynamicTest> isFound() {
-        return STORIES.keySet().stream().sorted().map(name -> DynamicTest.dynamicTest(name, () -> {
-            Mutant mutant = Mutants.named(name).orElseThrow();
-            assertThat(run(STORIES.get(name), Mutant.NONE)).isEmpty();
-            assertThat(run(STORIES.get(name), mutant).map(Violation::invariant)).contains(mutant.invariant());
-        }));
+        return STORIES.keySet().stream()
+                .sorted()
+                .map(name -> DynamicTest.dynamicTest(name, () -> {
+                    Mutant mutant = Mutants.named(name).orElseThrow();
+                    assertThat(run(STORIES.get(name), Mutant.NONE)).isEmpty();
+                    assertThat(run(STORIES.get(name), mutant).map(Violation::invariant))
+                            .contains(mutant.invariant());
+                }));
     }
 
     private static Optional<Violation> run(Story story, Mutant mutant) {
@@ -45,9 +49,14 @@ class SyncStoriesTest {
             cluster.begin();
             pass(cluster, 60);
             SimNode primary = cluster.primary().orElseThrow();
-            story.happen(cluster, primary, cluster.nodes().stream().filter(node -> node != primary).toList());
+            story.happen(
+                    cluster,
+                    primary,
+                    cluster.nodes().stream().filter(node -> node != primary).toList());
             pass(cluster, 150);
-            return cluster.primary().isPresent() ? Optional.empty() : Optional.of(new Violation(Invariant.SYNC_ELECTS, "there is no primary"));
+            return cluster.primary().isPresent()
+                    ? Optional.empty()
+                    : Optional.of(new Violation(Invariant.SYNC_ELECTS, "there is no primary"));
         } catch (Violation broken) {
             return Optional.of(broken);
         } finally {
@@ -71,14 +80,18 @@ class SyncStoriesTest {
         for (int i = 0; i < 2000 && standbys.stream().noneMatch(node -> node.postgres().promoting); i++) {
             pass(cluster, 0.05);
         }
-        SimNode next = standbys.stream().filter(node -> node.postgres().promoting).findFirst().orElseThrow();
+        SimNode next = standbys.stream()
+                .filter(node -> node.postgres().promoting)
+                .findFirst()
+                .orElseThrow();
         next.crashAgent();
         pass(cluster, 15);
         next.crashMachine();
         primary.startAgent();
     }
 
-    private static void theStandbyWithTheLastCommitRestarts(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+    private static void theStandbyWithTheLastCommitRestarts(
+            SimCluster cluster, SimNode primary, List<SimNode> standbys) {
         standbys.get(0).postgres().sync.slowUntil = 70 * SECOND;
         pass(cluster, 5);
         primary.crashMachine();

@@ -1,27 +1,27 @@
 package org.pgregent.core.sync;
 
-import java.io.InputStream;
-import java.util.Set;
-import java.io.IOException;
-import java.util.HashMap;
-import com.fasterxml.jackson.databind.JsonNode;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.Test;
-import org.pgregent.core.model.SyncSettings;
-import org.pgregent.core.model.StandbyNames;
-import java.util.ArrayList;
-import java.util.SortedSet;
-import java.util.Optional;
-import org.pgregent.core.model.SyncView;
-import org.junit.jupiter.api.BeforeAll;
-import org.pgregent.core.model.NodeName;
-import java.util.Map;
-import java.util.Locale;
-import java.util.List;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.io.InputStream;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedSet;
+import java.util.stream.Stream;
 import java.util.zip.GZIPInputStream;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncSettings;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.sync.SyncPlanner.Step;
 
 /**
@@ -62,13 +62,17 @@ class SyncPlannerTest {
     }
 
     private static SyncSettings settings(String mode, int count) {
-        return new SyncSettings(SyncSettings.Mode.valueOf(mode.toUpperCase(Locale.ROOT)), false, count, -1, Optional.empty());
+        return new SyncSettings(
+                SyncSettings.Mode.valueOf(mode.toUpperCase(Locale.ROOT)), false, count, -1, Optional.empty());
     }
 
     /** The model keeps present standbys, and chooses others by their name. */
     private static StandbyNames wanted(SyncView key, StandbyNames names, Set<String> active, SyncSettings settings) {
         SortedSet<String> chosen = StandbyNames.setOf(Stream.of(key.voters(), names.standbys(), active)
-                .flatMap(Set::stream).filter(active::contains).distinct().limit(settings.isQuorum() ? 3 : settings.nodeCount()));
+                .flatMap(Set::stream)
+                .filter(active::contains)
+                .distinct()
+                .limit(settings.isQuorum() ? 3 : settings.nodeCount()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
     }
 
@@ -80,7 +84,8 @@ class SyncPlannerTest {
             SyncSettings settings = settings(row.get(0), Integer.parseInt(row.get(1)));
             SyncView key = key(row.get(2));
             StandbyNames names = names(row.get(3), settings.isQuorum());
-            String write = SyncPlanner.next(key, names, wanted(key, names, set(row.get(4)), settings), set(row.get(5)), settings)
+            String write = SyncPlanner.next(
+                            key, names, wanted(key, names, set(row.get(4)), settings), set(row.get(5)), settings)
                     .map(SyncPlannerTest::text)
                     .orElse("nothing");
             assertThat(write).as("%s", row).isEqualTo(row.get(6));
@@ -104,14 +109,24 @@ class SyncPlannerTest {
             String key = row.get("sync").asText();
             List<String> allowed = Stream.concat(
                             texts(row.get("allowed")).stream().map("sync "::concat),
-                            Stream.concat(safe.get(key).stream(), Stream.of("1 -")).map("names "::concat))
+                            Stream.concat(safe.get(key).stream(), Stream.of("1 -"))
+                                    .map("names "::concat))
                     .toList();
             for (String goal : safe.get("0 -")) {
                 for (int flags = 0; flags < 4; flags++) {
-                    boolean any = flags % 2 == 0 || goal.charAt(0) - '0' < set(goal).size();
-                    SyncSettings settings = new SyncSettings(any ? SyncSettings.Mode.QUORUM : SyncSettings.Mode.ON, flags > 1, 1, -1, Optional.empty());
-                    SyncPlanner.next(key(key), names(row.get("names").asText(), true), names(goal, any), set(row.get("confirmed").asText()), settings)
-                            .ifPresent(step -> assertThat(text(step)).as("%s towards %s", row, goal).isIn(allowed));
+                    boolean any =
+                            flags % 2 == 0 || goal.charAt(0) - '0' < set(goal).size();
+                    SyncSettings settings = new SyncSettings(
+                            any ? SyncSettings.Mode.QUORUM : SyncSettings.Mode.ON, flags > 1, 1, -1, Optional.empty());
+                    SyncPlanner.next(
+                                    key(key),
+                                    names(row.get("names").asText(), true),
+                                    names(goal, any),
+                                    set(row.get("confirmed").asText()),
+                                    settings)
+                            .ifPresent(step -> assertThat(text(step))
+                                    .as("%s towards %s", row, goal)
+                                    .isIn(allowed));
                 }
             }
         }
@@ -122,7 +137,8 @@ class SyncPlannerTest {
         List<String> all = texts(oracle.get("names_allowed").get(0).get("names"));
         for (JsonNode row : oracle.get("names_allowed")) {
             SyncView key = key(row.get("sync").asText());
-            assertThat(all.stream().filter(names -> key.isSafeWith(names(names, true)))).containsExactlyElementsOf(texts(row.get("names")));
+            assertThat(all.stream().filter(names -> key.isSafeWith(names(names, true))))
+                    .containsExactlyElementsOf(texts(row.get("names")));
         }
     }
 
@@ -133,7 +149,9 @@ class SyncPlannerTest {
             SyncView key = key(row.get(1));
             NodeName candidate = new NodeName(row.get(2));
             if (row.get(0).equals("quorum") || key.isMember(candidate)) {
-                assertThat(set(row.get(3)).size() >= key.votesNeededBy(candidate)).as("%s", row).isEqualTo(Boolean.parseBoolean(row.get(4)));
+                assertThat(set(row.get(3)).size() >= key.votesNeededBy(candidate))
+                        .as("%s", row)
+                        .isEqualTo(Boolean.parseBoolean(row.get(4)));
             }
         }
     }
@@ -144,7 +162,9 @@ class SyncPlannerTest {
             List<String> row = texts(each);
             SyncView claimed = key(row.get(1)).claimedBy(new NodeName(row.get(2)));
             StandbyNames first = claimed.leastNames(settings(row.get(0), 1));
-            assertThat(List.of(text(claimed.quorum(), claimed.voters()), text(first.count(), first.standbys()))).as("%s", row).isEqualTo(row.subList(3, 5));
+            assertThat(List.of(text(claimed.quorum(), claimed.voters()), text(first.count(), first.standbys())))
+                    .as("%s", row)
+                    .isEqualTo(row.subList(3, 5));
         }
     }
 }

@@ -202,8 +202,7 @@ class SchemaTruthTest {
     void anUnusedKeyChangesNoRecord() throws Exception {
         List<Object> least = read(LEAST);
         List<String> busy = new ArrayList<>();
-        for (Key key : local().filter(key ->  key.use() == Key.Use.NONE)
-                .toList()) {
+        for (Key key : local().filter(key -> key.use() == Key.Use.NONE).toList()) {
             // A node with such a key refuses to create a cluster,
             // so the key has an effect although it changes no record.
             boolean hinders = key.path().startsWith("bootstrap.post_");

@@ -1,20 +1,21 @@
 package org.pgregent.pg.config;
 
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
-import java.io.IOException;
-import org.slf4j.Logger;
-import org.pgregent.pg.process.DataFolder;
-import org.pgregent.pg.process.AtomicFiles;
-import java.util.stream.Collectors;
-import java.nio.file.Files;
-import java.util.List;
-import java.nio.file.Path;
-import org.pgregent.core.port.PostgresException;
-import java.util.stream.Stream;
 import java.util.regex.Pattern;
-import java.nio.charset.StandardCharsets;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.DataFolder;
+import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+
 /**
  * Refuses new sessions of all users but the agents' own, by lines in front of pg_hba.conf; physical replication goes on. The lines are
  * in the file only while the server reads it, because pg_basebackup and pg_rewind would carry them to other nodes.
@@ -23,9 +24,11 @@ public final class ClientGate {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClientGate.class);
     private static final String BEGIN = "# pgregent: clients are refused until a synchronous standby has caught up\n";
-    private static final String END = "local all all reject\nhost all all all reject\n# pgregent: the rules for clients follow\n";
+    private static final String END =
+            "local all all reject\nhost all all all reject\n# pgregent: the rules for clients follow\n";
     private static final String FIELD = "(?:\"[^\"]*+\"|,\\s*+|[^\\s\",#]++)++";
-    private static final Pattern RULE = Pattern.compile("(\\s*(?:local|host\\w*)\\s+" + FIELD + "\\s+)(" + FIELD + ")(.*)");
+    private static final Pattern RULE =
+            Pattern.compile("(\\s*(?:local|host\\w*)\\s+" + FIELD + "\\s+)(" + FIELD + ")(.*)");
 
     private static final Pattern INDIRECT = Pattern.compile("(^|,)\\s*([+@]|\"?/)");
 
@@ -64,7 +67,9 @@ public final class ClientGate {
             // An encoding in which all bytes pass unchanged.
             String rules = withoutGate(Files.readString(file, StandardCharsets.ISO_8859_1));
             if (closed && !(Files.isWritable(file) && Files.isWritable(file.getParent()) && isUnderstood(rules))) {
-                LOG.warn("synchronous_mode_strict: {} is read-only, or has groups, patterns or includes; so only /primary keeps clients away until a standby has caught up", file);
+                LOG.warn(
+                        "synchronous_mode_strict: {} is read-only, or has groups, patterns or includes; so only /primary keeps clients away until a standby has caught up",
+                        file);
                 return;
             }
             String text = closed ? gate(rules, ownUsers()) + rules : rules;
@@ -101,14 +106,17 @@ public final class ClientGate {
 
     /** With groups, patterns and other files it is not known which rules are for the agents' users. */
     static boolean isUnderstood(String rules) {
-        return rules.replaceAll("\\\\\\r?\\n", "").lines().filter(line -> !line.isBlank() && !line.strip().startsWith("#")).map(RULE::matcher)
-                .allMatch(rule -> rule.matches() && !INDIRECT.matcher(rule.group(2)).find());
+        return rules.replaceAll("\\\\\\r?\\n", "")
+                .lines()
+                .filter(line -> !line.isBlank() && !line.strip().startsWith("#"))
+                .map(RULE::matcher)
+                .allMatch(rule ->
+                        rule.matches() && !INDIRECT.matcher(rule.group(2)).find());
     }
 
-    
     private static String narrowed(String field, List<String> users) {
         List<String> listed = List.of(field.split(",\\s*"));
-        
+
         return users.stream()
                 .filter(user -> listed.contains("all") || listed.contains(user) || listed.contains('"' + user + '"'))
                 .map(user -> '"' + user.replace("\"", "\"\"") + '"')

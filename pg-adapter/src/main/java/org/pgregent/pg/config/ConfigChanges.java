@@ -1,6 +1,5 @@
 package org.pgregent.pg.config;
 
-import org.pgregent.core.model.StandbyNames;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -11,6 +10,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.model.PostgresView.PendingRestart;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
@@ -67,14 +67,21 @@ public final class ConfigChanges {
 
     /** When the postmaster last read its files, as a new session tells. */
     public String lastRead(Deadline deadline) throws PostgresException, InterruptedException {
-        return sql.run("asking for the last reload", deadline, statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
+        return sql.run(
+                "asking for the last reload",
+                deadline,
+                statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
     }
 
     /** After a reload. */
     public void requireNames(StandbyNames names, Deadline deadline) throws PostgresException, InterruptedException {
-        String shown = sql.run("asking for synchronous_standby_names", deadline, statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
+        String shown = sql.run(
+                "asking for synchronous_standby_names",
+                deadline,
+                statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
         if (!StandbyNames.parse(shown).equals(names)) {
-            throw new PostgresException("PostgreSQL keeps the names '" + shown + "' after a reload: look for errors in pg_file_settings, and on its command line");
+            throw new PostgresException("PostgreSQL keeps the names '" + shown
+                    + "' after a reload: look for errors in pg_file_settings, and on its command line");
         }
     }
 

@@ -1,6 +1,5 @@
 package org.pgregent.pg.config;
 
-import org.pgregent.core.model.StandbyNames;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -14,6 +13,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConfigCheck.Complaint;
@@ -32,7 +32,7 @@ public final class PgConfigFiles {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgConfigFiles.class);
     private static final int CHECKS = 8;
-static final String STANDBY_NAMES = "synchronous_standby_names";
+    static final String STANDBY_NAMES = "synchronous_standby_names";
 
     private volatile PgConfig config;
     private final PgPass passwords;
@@ -132,7 +132,8 @@ static final String STANDBY_NAMES = "synchronous_standby_names";
             changed |= writeRules("ident_file", "pg_ident.conf", plan.ident(), plan);
             changed |= RecoveryFiles.strip(dataDir, RecoveryFiles::isOfRecovery);
             if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
-                LOG.warn("synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
+                LOG.warn(
+                        "synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
                 changed = true;
             }
             tellOfClearText(settings);
@@ -235,7 +236,9 @@ static final String STANDBY_NAMES = "synchronous_standby_names";
         if (settings.synchronous().isPresent()) {
             StandbyNames inFile = StandbyNames.parse(value(STANDBY_NAMES).orElse(""));
             SortedMap<String, String> parameters = new TreeMap<>(plan.parameters());
-            parameters.put(STANDBY_NAMES, settings.synchronous().get().after(inFile, role.standby()).toString());
+            parameters.put(
+                    STANDBY_NAMES,
+                    settings.synchronous().get().after(inFile, role.standby()).toString());
             plan = plan.withParameters(parameters, plan.commandLine());
         }
         Optional<String> missing = plan.customConf().filter(file -> !Files.isReadable(base.resolveSibling(file)));
@@ -259,7 +262,8 @@ static final String STANDBY_NAMES = "synchronous_standby_names";
      *
      * @return what the command line is to be then; empty if those are the same, or unknown
      */
-    public Optional<SortedMap<String, String>> takeBack(PostgresSettings settings, RunAs role) throws PostgresException {
+    public Optional<SortedMap<String, String>> takeBack(PostgresSettings settings, RunAs role)
+            throws PostgresException {
         ConfigPlan plan = taken.orElseThrow();
         try {
             SortedMap<String, String> former = new TreeMap<>(ConfFile.values(

@@ -1,12 +1,12 @@
 package org.pgregent.pg.config;
 
-import java.util.function.Predicate;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.pgregent.pg.process.AtomicFiles;
 
@@ -62,9 +62,8 @@ public final class RecoveryFiles {
         }
         // An encoding in which all bytes pass unchanged.
         List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
-        List<String> kept = lines.stream()
-                .filter(line -> !ours.test(nameIn(line)))
-                .toList();
+        List<String> kept =
+                lines.stream().filter(line -> !ours.test(nameIn(line))).toList();
         if (kept.size() == lines.size()) {
             return false;
         }
@@ -77,7 +76,7 @@ public final class RecoveryFiles {
                 AtomicFiles.modeIn(dataDir));
     }
 
-    private static String nameIn(String line) { return line.trim().split("[\\s=]", 2)[0].toLowerCase(java.util.Locale.ROOT);
-        
+    private static String nameIn(String line) {
+        return line.trim().split("[\\s=]", 2)[0].toLowerCase(java.util.Locale.ROOT);
     }
 }

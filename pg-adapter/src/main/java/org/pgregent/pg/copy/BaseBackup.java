@@ -117,7 +117,7 @@ public final class BaseBackup {
                         source,
                         passwords.usersElsewhere().replication(),
                         // With the member's own name, the copy would confirm synchronous commits.
-"pg_basebackup for " + config.name().value(),
+                        "pg_basebackup for " + config.name().value(),
                         Optional.empty(),
                         major));
         // A spread checkpoint on an idle source lets the copy begin only minutes later.

@@ -1,7 +1,5 @@
 package org.pgregent.pg.observe;
 
-import org.pgregent.core.model.SyncState;
-import org.pgregent.pg.process.Mark;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -17,6 +15,7 @@ import org.pgregent.core.model.PostgresView.PendingRestart;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Confidential;
 import org.pgregent.pg.config.ConfigChanges;
@@ -27,6 +26,7 @@ import org.pgregent.pg.observe.PgProbe.Outcome;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
@@ -75,7 +75,12 @@ public final class Observer {
      * @param role whose files they are; empty if they are the same for all
      * @param commandLine what the next start would be given
      */
-    public record Applied(Optional<String> configuration, Optional<Role> role, Map<String, String> commandLine, String synchronousCommit, boolean clientsHeld) {
+    public record Applied(
+            Optional<String> configuration,
+            Optional<Role> role,
+            Map<String, String> commandLine,
+            String synchronousCommit,
+            boolean clientsHeld) {
 
         private Optional<String> configurationOf(Optional<ProbeRow> row) {
             boolean another =
@@ -86,8 +91,8 @@ public final class Observer {
 
     public PostgresView observe(Applied applied, Mark freshCopy, Deadline deadline) {
         List<String> troubles = new ArrayList<>();
-// Before the position, which may be from before the copy had caught up.
-boolean fresh = freshCopy.isSet();
+        // Before the position, which may be from before the copy had caught up.
+        boolean fresh = freshCopy.isSet();
         DataDir dataDir = folder.state();
         if (dataDir == DataDir.INTERRUPTED) {
             troubles.add(folder.interrupted());
@@ -106,13 +111,19 @@ boolean fresh = freshCopy.isSet();
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
-        ReplayedTimeline.Corrected place = row.map(seen -> wal(postmaster.orElseThrow().id(), seen, deadline)).orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true)); ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE); return new PostgresView(
+        ReplayedTimeline.Corrected place = row.map(
+                        seen -> wal(postmaster.orElseThrow().id(), seen, deadline))
+                .orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true));
+        ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE);
+        return new PostgresView(
                 dataDir,
                 state,
                 row.map(ProbeRow::role),
                 files.isStandby(),
                 postmaster.map(ProcFs.Stat::id),
-                place.wal().replayPaused() ? place.wal().withShortage(shortage(row.orElseThrow(), deadline)) : place.wal(),
+                place.wal().replayPaused()
+                        ? place.wal().withShortage(shortage(row.orElseThrow(), deadline))
+                        : place.wal(),
                 control,
                 row.isPresent() ? files.upstreamOf(row.get().conninfo()) : files.upstream(),
                 row.flatMap(Observer::replicationState),
@@ -122,13 +133,22 @@ boolean fresh = freshCopy.isSet();
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
                 row.map(ProbeRow::started),
-                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()), new SyncState(sync.names(), sync.sendersBy(applied.synchronousCommit()), sync.waitingCommits(), applied.clientsHeld(), fresh, sync.replaying() || !place.sure()),
+                row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()),
+                new SyncState(
+                        sync.names(),
+                        sync.sendersBy(applied.synchronousCommit()),
+                        sync.waitingCommits(),
+                        applied.clientsHeld(),
+                        fresh,
+                        sync.replaying() || !place.sure()),
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 
     private ReplayedTimeline.Corrected wal(String postmasterId, ProbeRow row, Deadline deadline) {
         boolean doubtful = row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
-        return doubtful ? replayedTimeline.correct(postmasterId, row.wal(), deadline) : replayedTimeline.seen(postmasterId, row.wal());
+        return doubtful
+                ? replayedTimeline.correct(postmasterId, row.wal(), deadline)
+                : replayedTimeline.seen(postmasterId, row.wal());
     }
 
     /** Before replay pauses for it, it writes to pg_control what the primary has. A person who pauses it changes nothing there. */

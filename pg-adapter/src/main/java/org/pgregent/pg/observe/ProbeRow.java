@@ -1,14 +1,12 @@
 package org.pgregent.pg.observe;
 
-import org.pgregent.core.model.SyncState;
-import org.pgregent.core.model.StandbyNames;
-import java.util.Arrays;
 import java.sql.Array;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Timestamp;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.Lsn;
@@ -17,6 +15,8 @@ import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.GucType;
 import org.pgregent.pg.process.PgVersions;
@@ -32,7 +32,8 @@ public record ProbeRow(
         int version,
         List<Replica> replicas,
         List<Slot> slots,
-        List<Setting> settings, Sync sync) {
+        List<Setting> settings,
+        Sync sync) {
 
     /** @param senders pid, name, slot, and the written, flushed and replayed position of each */
     record Sync(StandbyNames names, List<List<String>> senders, int waitingCommits, boolean replaying) {
@@ -40,13 +41,19 @@ public record ProbeRow(
         static final Sync NONE = new Sync(StandbyNames.NONE, List.of(), 0, false);
 
         List<SyncState.Sender> sendersBy(String synchronousCommit) {
-            int confirmed = synchronousCommit.equalsIgnoreCase("remote_write") ? 3 : synchronousCommit.equalsIgnoreCase("remote_apply") ? 5 : 4;
+            int confirmed = synchronousCommit.equalsIgnoreCase("remote_write")
+                    ? 3
+                    : synchronousCommit.equalsIgnoreCase("remote_apply") ? 5 : 4;
             return senders.stream()
-                    .map(row -> new SyncState.Sender(Integer.parseInt(row.get(0)), text(row.get(1)), Optional.ofNullable(row.get(2)), Lsn.parse(row.get(4)), lsn(row.get(confirmed)).orElse(Lsn.ZERO)))
+                    .map(row -> new SyncState.Sender(
+                            Integer.parseInt(row.get(0)),
+                            text(row.get(1)),
+                            Optional.ofNullable(row.get(2)),
+                            Lsn.parse(row.get(4)),
+                            lsn(row.get(confirmed)).orElse(Lsn.ZERO)))
                     .toList();
         }
     }
-
 
     /**
      * @param setting in pg_settings' words
@@ -122,7 +129,14 @@ public record ProbeRow(
                 row.getInt("version"),
                 replicas(row.getArray("replicas")),
                 slots(row.getArray("slots")),
-                settings(row.getArray("settings")), new Sync(StandbyNames.parse(row.getString("standby_names")), Arrays.stream(rows(row.getArray("senders"))).map(Arrays::asList).toList(), row.getInt("waiting_commits"), row.getBoolean("replaying")));
+                settings(row.getArray("settings")),
+                new Sync(
+                        StandbyNames.parse(row.getString("standby_names")),
+                        Arrays.stream(rows(row.getArray("senders")))
+                                .map(Arrays::asList)
+                                .toList(),
+                        row.getInt("waiting_commits"),
+                        row.getBoolean("replaying")));
     }
 
     private static Wal replicaWal(ResultSet row) throws SQLException {

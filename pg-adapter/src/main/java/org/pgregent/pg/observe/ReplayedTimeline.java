@@ -23,18 +23,22 @@ public final class ReplayedTimeline {
     private record Known(String postmasterId, Optional<Lsn> received, Optional<Lsn> replayed, Timeline timeline) {}
 
     private final TimelineCheck check;
-    private final SkippedTimelines histories; private volatile Known known; private volatile Known streamed;
+    private final SkippedTimelines histories;
+    private volatile Known known;
+    private volatile Known streamed;
 
     /** @param sure false: the standby may be on a later timeline, so its position must not count as a vote */
     record Corrected(Wal wal, boolean sure) {}
 
-    public ReplayedTimeline(TimelineCheck check, SkippedTimelines histories) { this.histories = histories;
+    public ReplayedTimeline(TimelineCheck check, SkippedTimelines histories) {
+        this.histories = histories;
         this.check = check;
     }
 
     /** While it streams. */
     Corrected seen(String postmasterId, Wal wal) {
-        streamed = new Known(postmasterId, wal.received(), wal.replayed(), wal.timeline().orElseThrow());
+        streamed = new Known(
+                postmasterId, wal.received(), wal.replayed(), wal.timeline().orElseThrow());
         return new Corrected(wal, true);
     }
 
@@ -52,13 +56,17 @@ public final class ReplayedTimeline {
             } catch (PostgresException e) {
                 LOG.debug("the timeline comes from pg_control, or from the last WAL receiver", e);
                 Known before = streamed;
-                Wal best = before != null && before.postmasterId.equals(postmasterId) ? atLeast(before.timeline, wal) : wal;
-                return new Corrected(best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
+                Wal best = before != null && before.postmasterId.equals(postmasterId)
+                        ? atLeast(before.timeline, wal)
+                        : wal;
+                return new Corrected(
+                        best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
             }
         }
-        return new Corrected(atLeast(last.timeline, wal), true); }
+        return new Corrected(atLeast(last.timeline, wal), true);
+    }
 
-private static Wal atLeast(Timeline asked, Wal wal) {
+    private static Wal atLeast(Timeline asked, Wal wal) {
         return new Wal(
                 wal.written(),
                 wal.received(),

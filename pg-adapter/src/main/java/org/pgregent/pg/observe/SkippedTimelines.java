@@ -1,6 +1,5 @@
 package org.pgregent.pg.observe;
 
-import org.pgregent.core.model.Timeline;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
@@ -10,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.SortedSet;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.DataFolder;
@@ -82,7 +82,8 @@ public final class SkippedTimelines {
     /** Whether pg_wal has the history file of a later timeline; also if that cannot be told. */
     boolean knowsLaterThan(Timeline timeline) {
         try {
-            return histories().stream().anyMatch(file -> file.getFileName().toString().compareTo(name(timeline.number())) > 0);
+            return histories().stream()
+                    .anyMatch(file -> file.getFileName().toString().compareTo(name(timeline.number())) > 0);
         } catch (IOException e) {
             LOG.debug("cannot look for history files", e);
             return true;

@@ -1,21 +1,22 @@
 package org.pgregent.pg.observe;
 
-import org.pgregent.pg.process.ProcFs;
-import org.slf4j.LoggerFactory;
-import java.util.ArrayList;
-import java.time.Duration;
-import org.pgregent.core.model.StandbyNames;
 import java.sql.ResultSet;
-import org.slf4j.Logger;
 import java.sql.SQLException;
-import org.pgregent.pg.config.LocalSql;
-import java.util.List;
 import java.sql.Statement;
-import org.pgregent.pg.process.Deadline;
-import java.util.Objects;
-import org.pgregent.core.port.PostgresException;
-import java.util.Set;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.LocalSql;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.ProcFs;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
 /** The processes that acknowledge synchronous commits. */
 public final class WalSenders {
 
@@ -51,13 +52,15 @@ public final class WalSenders {
      * that it has read itself, and the checkpointer tells all sessions whether to wait at all. Each has read them if it sleeps in its
      * main loop again, because the signal woke it. A WAL sender that never sleeps has read them if later WAL was confirmed.
      */
-    public void awaitNames(StandbyNames names, boolean checkpointerToo, Deadline deadline) throws PostgresException, InterruptedException {
+    public void awaitNames(StandbyNames names, boolean checkpointerToo, Deadline deadline)
+            throws PostgresException, InterruptedException {
         sql.run("waiting for synchronous_standby_names", deadline, statement -> {
             String shown = LocalSql.text(statement, "SHOW synchronous_standby_names");
             if (!StandbyNames.parse(shown).equals(names)) {
                 throw new PostgresException("PostgreSQL has the names '" + shown + "', not '" + names + "'");
             }
-            String end = LocalSql.text(statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
+            String end = LocalSql.text(
+                    statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
             awaitProcesses(statement, DOUBTFUL.formatted(end, checkpointerToo), deadline);
             tellOfLowered(statement);
             return null;
@@ -65,7 +68,8 @@ public final class WalSenders {
     }
 
     /** The kernel is asked between two looks at the wait event, so that a sleep for another reason does not count. */
-    private static void awaitProcesses(Statement statement, String query, Deadline deadline) throws SQLException, PostgresException, InterruptedException {
+    private static void awaitProcesses(Statement statement, String query, Deadline deadline)
+            throws SQLException, PostgresException, InterruptedException {
         Set<Integer> done = new HashSet<>();
         Set<Integer> slept = new HashSet<>();
         while (true) {
@@ -76,7 +80,10 @@ public final class WalSenders {
                     boolean idle = row.getBoolean(3);
                     if (slept.remove(pid) && idle || row.getBoolean(4)) {
                         done.add(pid);
-                    } else if (idle && ProcFs.stat(pid).filter(process -> process.state() == 'S').isPresent()) {
+                    } else if (idle
+                            && ProcFs.stat(pid)
+                                    .filter(process -> process.state() == 'S')
+                                    .isPresent()) {
                         slept.add(pid);
                     }
                     if (!done.contains(pid)) {
@@ -95,13 +102,20 @@ public final class WalSenders {
     private void tellOfLowered(Statement statement) throws SQLException {
         String lowered = Objects.toString(LocalSql.text(statement, LOWERED), "");
         if (!lowered.isEmpty() && !lowered.equals(toldLowered)) {
-            LOG.warn("synchronous_mode does not protect commits with these settings: {}; set synchronous_commit to on there", lowered);
+            LOG.warn(
+                    "synchronous_mode does not protect commits with these settings: {}; set synchronous_commit to on there",
+                    lowered);
         }
         toldLowered = lowered;
     }
 
     public void end(List<Integer> pids, Deadline deadline) throws PostgresException, InterruptedException {
-        sql.run("ending replication connections", deadline, statement -> LocalSql.text(statement,
-                "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication WHERE pid = ANY (ARRAY" + pids + "::int[])"));
+        sql.run(
+                "ending replication connections",
+                deadline,
+                statement -> LocalSql.text(
+                        statement,
+                        "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication WHERE pid = ANY (ARRAY" + pids
+                                + "::int[])"));
     }
 }

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.pgregent.core.port.PostgresException;
+
 /** An empty file in the state folder that tells the next agent, too, that something is the case. */
 public final class Mark {
 
@@ -26,7 +27,8 @@ public final class Mark {
                 AtomicFiles.sync(file.getParent());
             }
         } catch (IOException e) {
-            throw new PostgresException("cannot " + (wanted ? "write " : "delete ") + file + ": " + DataFolder.reason(e), e);
+            throw new PostgresException(
+                    "cannot " + (wanted ? "write " : "delete ") + file + ": " + DataFolder.reason(e), e);
         }
     }
 }

@@ -89,9 +89,11 @@ class PgConfigFilesTest {
     void recoverySettingsLeaveTheAutoFile() throws Exception {
         Path auto = config.dataDir().resolve("postgresql.auto.conf");
         Files.writeString(auto, "# comment\nprimary_conninfo = 'x'\nwork_mem = '1MB'\nrecovery_target_time='now'\n");
-        assertThat(RecoveryFiles.strip(config.dataDir())).isTrue();
+        assertThat(RecoveryFiles.strip(config.dataDir(), RecoveryFiles::isOfRecovery))
+                .isTrue();
         assertThat(auto).hasContent("# comment\nwork_mem = '1MB'\n");
-        assertThat(RecoveryFiles.strip(config.dataDir())).isFalse();
+        assertThat(RecoveryFiles.strip(config.dataDir(), RecoveryFiles::isOfRecovery))
+                .isFalse();
     }
 
     @Test

@@ -87,6 +87,6 @@ public record ConfigDiff(
     }
 
     private static boolean isIdle(Key key) {
-        return  key.use() == Key.Use.NONE;
+        return key.use() == Key.Use.NONE;
     }
 }

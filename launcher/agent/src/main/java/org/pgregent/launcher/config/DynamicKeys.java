@@ -40,7 +40,12 @@ final class DynamicKeys {
                         .or(CORE_DEFAULTS.primaryRaceBackoff().toSeconds()),
                 whole("maximum_lag_on_failover", 0, any, "bytes a new primary may lack")
                         .or(CORE_DEFAULTS.maximumLagOnFailover()),
-                whole("maximum_lag_on_syncnode", -1, any, "a synchronous standby is replaced if it is so many bytes behind the most advanced one; -1: never").or(-1),
+                whole(
+                                "maximum_lag_on_syncnode",
+                                -1,
+                                any,
+                                "a synchronous standby is replaced if it is so many bytes behind the most advanced one; -1: never")
+                        .or(-1),
                 whole("max_timelines_history", 0, any, "lines of history kept; 0 keeps all")
                         .or(CORE_DEFAULTS.maxTimelinesHistory()),
                 flag("check_timeline", "no promotion behind the cluster's timeline")
@@ -49,14 +54,22 @@ final class DynamicKeys {
                 whole("primary_start_timeout", 0, any, "seconds a leader may take to start before another may lead")
                         .or(CORE_DEFAULTS.primaryStartTimeout().toSeconds()),
                 whole("master_start_timeout", 0, any, "old name of primary_start_timeout"),
-                whole("primary_stop_timeout", 0, any, "in synchronous mode: seconds after which a fast stop becomes an immediate one; 0: never").or(0),
+                whole(
+                                "primary_stop_timeout",
+                                0,
+                                any,
+                                "in synchronous mode: seconds after which a fast stop becomes an immediate one; 0: never")
+                        .or(0),
                 whole("master_stop_timeout", 0, any, "old name of primary_stop_timeout"),
                 text("synchronous_mode", "off, on or quorum")
                         .or("off")
-                        .oneOf("on", "off", "true", "false", "yes", "no", "0", "1", "quorum")
-                        ,
-                flag("synchronous_mode_strict", "without a synchronous standby commits wait, instead of being on the primary alone").or(false),
-                whole("synchronous_node_count", 0, any, "how many standbys must confirm each commit").or(1),
+                        .oneOf("on", "off", "true", "false", "yes", "no", "0", "1", "quorum"),
+                flag(
+                                "synchronous_mode_strict",
+                                "without a synchronous standby commits wait, instead of being on the primary alone")
+                        .or(false),
+                whole("synchronous_node_count", 0, any, "how many standbys must confirm each commit")
+                        .or(1),
                 flag("failsafe_mode", "stay primary without the store while all members answer")
                         .or(false),
                 flag("pause", "maintenance: look, but do not touch"),

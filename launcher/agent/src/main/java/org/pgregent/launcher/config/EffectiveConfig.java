@@ -33,7 +33,7 @@ public final class EffectiveConfig {
                 rest = rest.without(List.of(problem.path().split("\\.")));
             }
         }
-        
+
         return rest;
     }
 

@@ -174,9 +174,7 @@ final class GlobalKeys {
                 flag("tags.clonefrom", "others should be cloned from this one")
                         .or(false)
                         .reloads(),
-                flag("tags.nosync", "never be a synchronous standby")
-                        .or(false)
-                        .reloads(),
+                flag("tags.nosync", "never be a synchronous standby").or(false).reloads(),
                 whole(
                                 "tags.sync_priority",
                                 Integer.MIN_VALUE,

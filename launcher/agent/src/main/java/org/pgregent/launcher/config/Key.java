@@ -58,7 +58,7 @@ public record Key(
     /** What this version makes of the key. */
     public enum Use {
         USED,
-        
+
         /** Accepted; there is nothing here for it to act on. */
         NONE,
         /** Going on without what it asks for would be dangerous. */
@@ -168,8 +168,6 @@ public record Key(
             choices = List.of(values);
             return this;
         }
-
-        
 
         Draft none(String why) {
             use = Use.NONE;

@@ -1,6 +1,5 @@
 package org.pgregent.launcher.config;
 
-import org.pgregent.core.model.StandbyNames;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -15,6 +14,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Tags;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.launcher.plugin.ProviderCatalog;

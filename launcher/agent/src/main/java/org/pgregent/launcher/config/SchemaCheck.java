@@ -25,7 +25,6 @@ public final class SchemaCheck {
     private final Document document;
     private final Set<String> foreign;
     private final List<Problem> problems = new ArrayList<>();
-    
 
     private SchemaCheck(Schema schema, Document document, Set<String> foreign) {
         this.schema = schema;
@@ -68,7 +67,7 @@ public final class SchemaCheck {
         required();
         agree("nofailover", "failover_priority");
         agree("nosync", "sync_priority");
-        
+
         return List.copyOf(problems);
     }
 
@@ -198,7 +197,7 @@ public final class SchemaCheck {
                 || key.kind() != Kind.WHOLE && Conversions.bool(text).equals(Optional.of(false));
         switch (key.use()) {
             case USED -> {}
-            
+
             case NONE -> {
                 if (!nothing) {
                     problems.add(Problem.of(HINT, path, value, "has no effect", key.note()));

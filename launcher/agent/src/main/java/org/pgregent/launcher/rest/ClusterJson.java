@@ -1,6 +1,5 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncSettings;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -13,6 +12,7 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 
@@ -87,8 +87,9 @@ public final class ClusterJson {
     /** The word depends on the mode: a member listed in the key sync is synchronous, or one of a quorum. */
     private static String follower(MemberView member, ClusterView cluster) {
         SyncSettings.Mode mode = cluster.syncMode();
-boolean listed = cluster.activeSync().filter(sync -> sync.isVoter(member.name())).isPresent();
-return listed && mode != SyncSettings.Mode.OFF ? mode.standbyRole() : "replica";
+        boolean listed =
+                cluster.activeSync().filter(sync -> sync.isVoter(member.name())).isPresent();
+        return listed && mode != SyncSettings.Mode.OFF ? mode.standbyRole() : "replica";
     }
 
     private static Optional<Object> configured(ClusterView cluster, String key) {

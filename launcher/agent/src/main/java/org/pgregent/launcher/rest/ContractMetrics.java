@@ -103,8 +103,14 @@ final class ContractMetrics {
         text.gauge("patroni_standby_leader", "Value is 1 if this node is the standby_leader, 0 otherwise.", false);
         text.gauge(
                 "patroni_replica", "Value is 1 if this node is a replica, 0 otherwise.", node.role() == Role.REPLICA);
-        text.gauge("patroni_sync_standby", "Value is 1 if this node is a sync standby, 0 otherwise.", node.sync().isSynchronous());
-        text.gauge("patroni_quorum_standby", "Value is 1 if this node is a quorum standby, 0 otherwise.", node.sync().isOfQuorum());
+        text.gauge(
+                "patroni_sync_standby",
+                "Value is 1 if this node is a sync standby, 0 otherwise.",
+                node.sync().isSynchronous());
+        text.gauge(
+                "patroni_quorum_standby",
+                "Value is 1 if this node is a quorum standby, 0 otherwise.",
+                node.sync().isOfQuorum());
     }
 
     private static void positions(MetricsText text, NodeStatus node) {

@@ -1,7 +1,5 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncView;
-import org.pgregent.core.model.SyncState;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -10,6 +8,8 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Pass;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.launcher.rest.Turnovers.Kind;
 import org.pgregent.launcher.rest.Turnovers.Turnover;
@@ -45,7 +45,11 @@ final class ExplainJson {
             last.node()
                     .runningTask()
                     .ifPresent(task -> json.put("task", task.kind().name()));
-            last.cluster().bindingSync(last.settings()).ifPresent(key -> json.put("synchronous", synchronous(key, node.postgres().sync()))); json.put("guard_armed", last.node().guard().isArmed());
+            last.cluster()
+                    .bindingSync(last.settings())
+                    .ifPresent(key -> json.put(
+                            "synchronous", synchronous(key, node.postgres().sync())));
+            json.put("guard_armed", last.node().guard().isArmed());
             if (last.settings().failsafeMode()) {
                 json.put("failsafe", FailsafeStatus.explained(last, nowNanos));
             }
@@ -59,8 +63,12 @@ final class ExplainJson {
         Map<String, Object> json = key.fields();
         json.put("commits_wait_for", state.names().toString());
         json.put("waiting_commits", state.waitingCommits());
-        json.put("not_streaming", state.names().standbys().stream()
-                .filter(name -> state.senders().stream().noneMatch(sender -> sender.name().equalsIgnoreCase(name))).toList());
+        json.put(
+                "not_streaming",
+                state.names().standbys().stream()
+                        .filter(name -> state.senders().stream()
+                                .noneMatch(sender -> sender.name().equalsIgnoreCase(name)))
+                        .toList());
         json.put("clients_refused", state.clientsHeld());
         json.put("fresh_copy", state.freshCopy());
         return json;

@@ -21,7 +21,8 @@ final class FreshLook {
     private final StatusBoard board;
     private final Clock clock;
     private Optional<PostgresView> last = Optional.empty();
-    private long beganNanos; private long lastNanos;
+    private long beganNanos;
+    private long lastNanos;
 
     FreshLook(Postgres postgres, StatusBoard board, Clock clock) {
         this.postgres = postgres;
@@ -37,9 +38,12 @@ final class FreshLook {
         if (pass.isPresent()) {
             return pass.get().node().postgres();
         }
-        return lookNow(); }
+        return lookNow();
+    }
 
-private PostgresView lookNow() { beganNanos = clock.monotonicNanos(); last = Optional.of(postgres.observe(TIMEOUT));
+    private PostgresView lookNow() {
+        beganNanos = clock.monotonicNanos();
+        last = Optional.of(postgres.observe(TIMEOUT));
         // Counted from the end: what took a second to see is as fresh as it gets.
         lastNanos = clock.monotonicNanos();
         return last.get();

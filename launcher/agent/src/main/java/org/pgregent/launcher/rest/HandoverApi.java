@@ -1,20 +1,19 @@
 package org.pgregent.launcher.rest;
 
-import java.util.Set;
-import java.util.TreeSet;
-import org.pgregent.core.model.SyncSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.ScheduledTime;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.Peers.Peer;
 import org.pgregent.core.race.Candidate;
@@ -164,7 +163,8 @@ public final class HandoverApi {
                 412,
                 "leader name does not match");
         String notPossible = kind.word + " is not possible: ";
-        boolean synchronous = cluster.syncMode() == SyncSettings.Mode.ON; Set<String> synced = cluster.sync().map(sync -> sync.value().voters()).orElseGet(TreeSet::new);
+        boolean synchronous = cluster.syncMode() == SyncSettings.Mode.ON;
+        Set<String> synced = cluster.sync().map(sync -> sync.value().voters()).orElseGet(TreeSet::new);
         if (request.candidate().isPresent()) {
             String candidate = request.candidate().get();
             refuseIf(
@@ -209,8 +209,6 @@ public final class HandoverApi {
     private static Optional<String> leader(ClusterView cluster) {
         return cluster.leader().map(leader -> leader.name().value());
     }
-
-    
 
     /** The agents' work, seen from outside. */
     private Reply await(Kind kind, FailoverRequest order, ClusterView before, Settings settings)

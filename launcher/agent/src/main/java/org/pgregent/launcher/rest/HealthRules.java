@@ -32,7 +32,8 @@ final class HealthRules {
                 || path.isEmpty()
                 || path.contains("master")
                 || path.contains("primary")
-                || path.contains("read-write")) { return code(takesClients(node));
+                || path.contains("read-write")) {
+            return code(takesClients(node));
         }
         return code(matches(path, query, node) && tagsMatch(query, node));
     }
@@ -47,12 +48,15 @@ final class HealthRules {
         if (path.contains("health")) {
             return node.isRunning();
         }
-        boolean synchronous = node.sync().isSynchronous(); boolean ofQuorum = node.sync().isOfQuorum(); return switch (path) {
+        boolean synchronous = node.sync().isSynchronous();
+        boolean ofQuorum = node.sync().isOfQuorum();
+        return switch (path) {
             case "/sync", "/synchronous" -> synchronous && isReplica(query, node);
-case "/quorum" -> ofQuorum && isReplica(query, node);
-case "/async", "/asynchronous" -> !synchronous && !ofQuorum && isReplica(query, node);
-case "/read-only-sync", "/read-only-synchronous" -> takesClients(node) || synchronous && isReplica(query, node);
-case "/read-only-quorum" -> takesClients(node) || ofQuorum && isReplica(query, node);
+            case "/quorum" -> ofQuorum && isReplica(query, node);
+            case "/async", "/asynchronous" -> !synchronous && !ofQuorum && isReplica(query, node);
+            case "/read-only-sync", "/read-only-synchronous" ->
+                takesClients(node) || synchronous && isReplica(query, node);
+            case "/read-only-quorum" -> takesClients(node) || ofQuorum && isReplica(query, node);
             default -> false;
         };
     }
@@ -65,9 +69,11 @@ case "/read-only-quorum" -> takesClients(node) || ofQuorum && isReplica(query, n
         return node.lock();
     }
 
-    private static boolean takesClients(NodeStatus node) { return isLeader(node) && !node.sync().holdsClients(); }
+    private static boolean takesClients(NodeStatus node) {
+        return isLeader(node) && !node.sync().holdsClients();
+    }
 
-private static boolean isReplica(Map<String, String> query, NodeStatus node) {
+    private static boolean isReplica(Map<String, String> query, NodeStatus node) {
         boolean standby = node.role() == Role.REPLICA && node.isRunning();
         boolean wantedState = Optional.ofNullable(query.get("replication_state"))
                 .map(node.postgres().replicationState().orElse("")::equals)

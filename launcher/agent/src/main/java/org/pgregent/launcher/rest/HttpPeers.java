@@ -199,14 +199,17 @@ public final class HttpPeers implements Peers {
                 .map(received -> Lsn.max(
                         received, lsn(positions.get("replayed_location")).orElse(Lsn.ZERO)))
                 .or(() -> lsn(positions.get("replayed_location")));
-        boolean abstains = Boolean.TRUE.equals(fields.get(SyncStatus.ABSTAINS)); return new PeerAnswer(
+        boolean abstains = Boolean.TRUE.equals(fields.get(SyncStatus.ABSTAINS));
+        return new PeerAnswer(
                 peer.name(),
                 true,
                 location.isPresent() || saysPrimary,
                 location.or(() -> standby),
                 Timeline.of(fields.get("timeline")),
                 fields.get("tags") instanceof Map<?, ?> tags ? tags(tags) : Tags.NONE,
-                Boolean.TRUE.equals(fields.get("watchdog_failed")) && !abstains, false, abstains);
+                Boolean.TRUE.equals(fields.get("watchdog_failed")) && !abstains,
+                false,
+                abstains);
     }
 
     /** Two members behind one address would otherwise vouch for each other. */

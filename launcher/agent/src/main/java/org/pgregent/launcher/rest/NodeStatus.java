@@ -10,7 +10,6 @@ import org.pgregent.core.cluster.MemberFields;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.Process;
@@ -54,7 +53,8 @@ public record NodeStatus(
         boolean alive,
         boolean unguarded,
         Optional<RestartPlan> plannedRestart,
-        SyncStatus sync, FailsafeStatus failsafe) {
+        SyncStatus sync,
+        FailsafeStatus failsafe) {
 
     /**
      * @param pass empty before the first one
@@ -105,7 +105,9 @@ public record NodeStatus(
                                 || p.failsafeBars(local.name())
                                 || isBarred(p))
                         .orElse(false),
-                pass.flatMap(p -> p.decision().memory().restart().planned()), SyncStatus.of(pass, postgres, fresh), failsafe);
+                pass.flatMap(p -> p.decision().memory().restart().planned()),
+                SyncStatus.of(pass, postgres, fresh),
+                failsafe);
     }
 
     private static String state(Optional<Pass> pass, PostgresView postgres) {
@@ -118,8 +120,6 @@ public record NodeStatus(
                                 ? "running"
                                 : postgres.isStopped() ? "stopped" : "starting");
     }
-
-    
 
     /** By the modes that come later; a Patroni in this cluster must not leave it to this node then. */
     private static boolean isBarred(Pass pass) {

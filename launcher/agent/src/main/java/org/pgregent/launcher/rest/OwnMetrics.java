@@ -1,12 +1,12 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncState;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.launcher.rest.Meters.Meter;
 import org.pgregent.launcher.rest.Turnovers.Kind;
 import org.pgregent.launcher.rest.Turnovers.Turnover;
@@ -44,10 +44,15 @@ final class OwnMetrics {
                 "pgregent_guard_armed",
                 "Value is 1 if the guard has a deadline at which it ends PostgreSQL, 0 otherwise.",
                 source.pass().map(pass -> pass.node().guard().isArmed()).orElse(false));
-        SyncState sync = source.pass().map(pass -> pass.node().postgres().sync()).orElse(SyncState.NONE);
-text.gauge("pgregent_sync_required_standbys", "Standbys that must confirm each commit of this node.", sync.names().count());
-text.gauge("pgregent_sync_waiting_commits", "Commits that wait for a synchronous standby.", sync.waitingCommits());
-for (Kind kind : Kind.values()) {
+        SyncState sync =
+                source.pass().map(pass -> pass.node().postgres().sync()).orElse(SyncState.NONE);
+        text.gauge(
+                "pgregent_sync_required_standbys",
+                "Standbys that must confirm each commit of this node.",
+                sync.names().count());
+        text.gauge(
+                "pgregent_sync_waiting_commits", "Commits that wait for a synchronous standby.", sync.waitingCommits());
+        for (Kind kind : Kind.values()) {
             turnover(text, kind.word(), Optional.ofNullable(source.turnovers().get(kind)));
         }
         text.gauge("pgregent_event_listeners", "Open connections to the event stream.", source.listeners());

@@ -167,7 +167,8 @@ public final class RestApi {
             return Reply.bare(HealthRules.readiness(query, status()));
         }
         return switch (first) {
-            case "patroni" -> Reply.json(200, StatusJson.of(status(board.last(), postgres.lookForAVote()), Backlog.now()));
+            case "patroni" ->
+                Reply.json(200, StatusJson.of(status(board.last(), postgres.lookForAVote()), Backlog.now()));
             case "cluster" ->
                 cluster()
                         .map(view -> Reply.json(200, ClusterJson.of(view, local.scope())))

@@ -1,6 +1,5 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncSettings;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -10,6 +9,7 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.MemberFields;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 
@@ -31,7 +31,10 @@ final class StatusJson {
         json.put("role", node.role().word());
         if (node.answersSql()) {
             pg.serverVersion().ifPresent(version -> json.put("server_version", version));
-            json.put("xlog", xlog(node)); if (node.sync().voterIn() != SyncSettings.Mode.OFF) { json.put(node.sync().voterIn().standbyRole(), true); }
+            json.put("xlog", xlog(node));
+            if (node.sync().voterIn() != SyncSettings.Mode.OFF) {
+                json.put(node.sync().voterIn().standbyRole(), true);
+            }
             json.put("timeline", pg.wal().timeline().map(Timeline::number).orElse(null));
             if (!pg.isPrimary()) {
                 pg.replicationState().ifPresent(state -> json.put("replication_state", state));
@@ -46,8 +49,10 @@ final class StatusJson {
         if (node.unlocked()) {
             json.put("cluster_unlocked", true);
         }
-        if (node.sync().abstains()) { json.put(SyncStatus.ABSTAINS, true); }
-if (node.unguarded() || node.sync().abstains()) {
+        if (node.sync().abstains()) {
+            json.put(SyncStatus.ABSTAINS, true);
+        }
+        if (node.unguarded() || node.sync().abstains()) {
             // Patroni neither waits for such a node in a race, nor counts its vote.
             json.put("watchdog_failed", true);
         }

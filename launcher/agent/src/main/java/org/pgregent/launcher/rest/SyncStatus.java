@@ -1,10 +1,11 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncView;
-import org.pgregent.core.model.PostgresView;
-import org.pgregent.core.agent.StatusBoard.Pass;
 import java.util.Optional;
+import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncSettings;
+import org.pgregent.core.model.SyncView;
+
 /**
  * This node's part in synchronous replication, for REST answers.
  *
@@ -28,11 +29,18 @@ record SyncStatus(SyncSettings.Mode voterIn, boolean holdsClients, boolean absta
         Pass pass = last.get();
         SyncSettings settings = pass.settings().sync();
         Optional<SyncView> key = pass.cluster().bindingSync(pass.settings());
-        boolean voter = storeFresh && postgres.isReplica() && key.filter(sync -> sync.isVoter(pass.node().name())).isPresent();
-        boolean foreign = postgres.isReplica() && key.isPresent() && !postgres.systemId().equals(pass.cluster().systemId());
+        boolean voter = storeFresh
+                && postgres.isReplica()
+                && key.filter(sync -> sync.isVoter(pass.node().name())).isPresent();
+        boolean foreign = postgres.isReplica()
+                && key.isPresent()
+                && !postgres.systemId().equals(pass.cluster().systemId());
         return new SyncStatus(
                 voter ? settings.mode() : SyncSettings.Mode.OFF,
-                postgres.sync().clientsHeld() || settings.strict() && !postgres.isPrimary() && (postgres.standbySignal() || postgres.isStopped()),
+                postgres.sync().clientsHeld()
+                        || settings.strict()
+                                && !postgres.isPrimary()
+                                && (postgres.standbySignal() || postgres.isStopped()),
                 foreign || doubtful && (key.isPresent() || !pass.cluster().reachable()));
     }
 

@@ -64,14 +64,15 @@ class LostRaceTest {
                 Failsafe.class.getClassLoader(),
                 new Class<?>[] {Failsafe.class},
                 (proxy, method, arguments) -> Map.of());
+        FailsafeKeeper failsafe = new FailsafeKeeper(() -> local, nothingNoted, clock, waker);
         Effects effects = new Effects(
                 local,
                 dcs,
                 layout,
-                unused(Deadman.class),
+                new GuardKeeper(unused(Deadman.class), lease, failsafe),
                 lease,
                 new PeerKeeper(unused(Peers.class), clock, waker),
-                new FailsafeKeeper(() -> local, nothingNoted, clock, waker),
+                failsafe,
                 new PostgresWork(
                         unused(Postgres.class),
                         unused(Scripts.class),

@@ -167,7 +167,7 @@ final class Reference {
         String use =
                 switch (key.use()) {
                     case USED -> "";
-                    
+
                     case NONE -> " *no effect*";
                     case REFUSED -> " *refused*";
                 };

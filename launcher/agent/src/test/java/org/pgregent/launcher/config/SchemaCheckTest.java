@@ -119,8 +119,6 @@ class SchemaCheckTest {
                 .isEmpty();
     }
 
-    
-
     @Test
     void whatWouldBeDangerousToIgnoreIsRefused() {
         assertThat(lines(ERROR, Map.of("citus", Map.of("group", 0, "database", "c"))))

@@ -63,7 +63,8 @@ final class FakeDesk implements OperatorDesk {
                         Optional.of(new Timeline(1)),
                         new Tags(tags),
                         watchdogFailed,
-                        false,false));
+                        false,
+                        false));
     }
 
     @Override

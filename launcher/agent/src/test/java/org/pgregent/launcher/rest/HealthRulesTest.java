@@ -101,7 +101,8 @@ class HealthRulesTest {
                 true,
                 false,
                 Optional.empty(),
-                SyncStatus.NONE, FailsafeStatus.OFF);
+                SyncStatus.NONE,
+                FailsafeStatus.OFF);
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
                 .allSatisfy(path -> assertThat(answer(path, unlocked)).isEqualTo(503));

@@ -23,7 +23,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -114,8 +113,6 @@ class RestServerTest {
                 .stream().<Map<?, ?>>map(reply -> (Map<?, ?>) reply).toList();
     }
 
-    
-
     @Test
     void theStartLogsPatronisLine() throws Exception {
         try (Logged log = new Logged()) {
@@ -132,7 +129,7 @@ class RestServerTest {
             String request = reply.get("request").toString();
             HttpResponse<String> response =
                     send("127.0.0.1", port, "PATCH /config", request.substring(request.indexOf('{')));
-            
+
             assertThat(response.statusCode()).as(request).isEqualTo(reply.get("status"));
             assertThat(response.body()).as(request).isEqualTo(reply.get("body"));
             assertThat(response.headers().firstValue("Content-Type")).hasValue("application/json");

@@ -87,7 +87,8 @@ class StatusJsonTest {
                 true,
                 false,
                 Optional.empty(),
-                SyncStatus.NONE, FailsafeStatus.OFF);
+                SyncStatus.NONE,
+                FailsafeStatus.OFF);
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(RestJson.write(StatusJson.of(stopped)))
@@ -141,6 +142,7 @@ class StatusJsonTest {
                 p.alive(),
                 unguarded,
                 planned,
-                SyncStatus.NONE, FailsafeStatus.OFF);
+                SyncStatus.NONE,
+                FailsafeStatus.OFF);
     }
 }

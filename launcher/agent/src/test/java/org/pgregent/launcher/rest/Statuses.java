@@ -1,6 +1,5 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.SyncState;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -16,6 +15,7 @@ import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 
@@ -51,7 +51,8 @@ public final class Statuses {
                 true,
                 false,
                 Optional.empty(),
-                SyncStatus.NONE, FailsafeStatus.OFF);
+                SyncStatus.NONE,
+                FailsafeStatus.OFF);
     }
 
     static NodeStatus replica() {
@@ -85,7 +86,8 @@ public final class Statuses {
                 true,
                 false,
                 Optional.empty(),
-                SyncStatus.NONE, FailsafeStatus.OFF);
+                SyncStatus.NONE,
+                FailsafeStatus.OFF);
     }
 
     static Replica row(String name) {
@@ -118,7 +120,8 @@ public final class Statuses {
                 pending,
                 Optional.empty(),
                 Optional.of(Instant.parse(started)),
-                OptionalInt.of(180006), SyncState.NONE,
+                OptionalInt.of(180006),
+                SyncState.NONE,
                 Optional.empty());
     }
 }

@@ -1,5 +1,13 @@
 package org.pgregent.launcher.it;
 
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.SQLException;
+import java.util.Arrays;
+import java.util.List;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
 /** The time of a commit in each mode, for docs/figures.md; {@code bin/measure-commits} runs it. */
 final class CommitFigures {
 
@@ -9,7 +17,9 @@ final class CommitFigures {
 
     public static void main(String[] args) throws Exception {
         for (String mode : List.of("off", "on", "strict", "quorum")) {
-            try (ClusterHarness harness = SyncSteps.inMode(ClusterHarness.create("commits", 3, new LocalCluster.Timers(30, 10, 10)), mode).started()) {
+            try (ClusterHarness harness = SyncSteps.inMode(
+                            ClusterHarness.create("commits", 3, new LocalCluster.Timers(30, 10, 10)), mode)
+                    .started()) {
                 boolean quorum = mode.equals("quorum");
                 SyncSteps.awaitVoters(harness, quorum ? "/quorum" : "/sync", quorum ? 2 : mode.equals("off") ? 0 : 1);
                 DemoNode primary = harness.leader();
@@ -22,7 +32,12 @@ final class CommitFigures {
                 for (DemoNode node : harness.nodes()) {
                     harness.killAgent(node);
                 }
-                System.out.printf("| %s | `%s` | %.2f ms | %.2f ms |%n", mode, harness.query(primary, SyncSteps.NAMES).orElseThrow(), managed, medianMillis(harness, primary));
+                System.out.printf(
+                        "| %s | `%s` | %.2f ms | %.2f ms |%n",
+                        mode,
+                        harness.query(primary, SyncSteps.NAMES).orElseThrow(),
+                        managed,
+                        medianMillis(harness, primary));
             }
         }
     }

@@ -69,7 +69,13 @@ class MixedClusterIT {
         try (ExternalStore store = new EtcdClusterIT().open(folder);
                 ClusterHarness harness = ClusterHarness.create("modes", 2, TIMERS)
                         .withDynamic("synchronous_mode", true)
-                        .withDynamic("slots", Map.of("barman", Map.of("type", "physical"), "changes", Map.of("database", "postgres", "plugin", "pgoutput")))
+                        .withDynamic(
+                                "slots",
+                                Map.of(
+                                        "barman",
+                                        Map.of("type", "physical"),
+                                        "changes",
+                                        Map.of("database", "postgres", "plugin", "pgoutput")))
                         .withStore(store.section(), store.settings())) {
             DemoNode one = harness.nodes().get(0);
             DemoNode two = harness.nodes().get(1);

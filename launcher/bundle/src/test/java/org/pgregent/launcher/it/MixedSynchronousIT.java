@@ -1,24 +1,20 @@
 package org.pgregent.launcher.it;
 
-import org.junit.jupiter.params.provider.ValueSource;
-import java.nio.file.Path;
-import org.junit.jupiter.params.ParameterizedTest;
-import java.util.List;
-import org.junit.jupiter.api.Timeout;
-import org.pgregent.launcher.demo.DemoNode;
-import org.junit.jupiter.api.io.TempDir;
-import java.util.HashMap;
-import java.util.Map;
-import org.junit.jupiter.api.Tag;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.pgregent.launcher.it.SyncSteps.NAMES;
-import static org.pgregent.launcher.it.SyncSteps.answers;
 import static org.pgregent.launcher.it.SyncSteps.assertNoRowIsLost;
 import static org.pgregent.launcher.it.SyncSteps.awaitVoters;
-import static org.pgregent.launcher.it.SyncSteps.awaitWrites;
-import static org.pgregent.launcher.it.SyncSteps.holdBackWal;
 import static org.pgregent.launcher.it.SyncSteps.inMode;
-import static org.pgregent.launcher.it.SyncSteps.patch;
+
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.launcher.demo.DemoNode;
 
 /** A cluster in a synchronous mode moves from Patroni to this agent and back, with writes running. */
 @Tag("long")
@@ -35,9 +31,12 @@ class MixedSynchronousIT {
     void eachKindTakesOverFromTheOther(String mode) throws Exception {
         boolean quorum = mode.equals("quorum");
         try (ExternalStore store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = inMode(ClusterHarness.create("mixed-" + mode, quorum ? 3 : 2, MixedClusterIT.TIMERS), mode).withStore(store.section(), store.settings())) {
+                ClusterHarness harness = inMode(
+                                ClusterHarness.create("mixed-" + mode, quorum ? 3 : 2, MixedClusterIT.TIMERS), mode)
+                        .withStore(store.section(), store.settings())) {
             try {
-                thereAndBack(harness, new PatroniCtl(folder.resolve("ctl"), "demo", store), quorum ? "/quorum" : "/sync");
+                thereAndBack(
+                        harness, new PatroniCtl(folder.resolve("ctl"), "demo", store), quorum ? "/quorum" : "/sync");
             } finally {
                 patronis.values().forEach(PatroniAgent::close);
             }

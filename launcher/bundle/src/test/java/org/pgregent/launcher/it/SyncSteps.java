@@ -1,12 +1,13 @@
 package org.pgregent.launcher.it;
 
-import java.util.List;
-import org.pgregent.launcher.demo.DemoNode;
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
-import java.util.ArrayList;
-import static org.assertj.core.api.Assertions.assertThat;
+import org.pgregent.launcher.demo.DemoNode;
 
 /** Steps that the tests of synchronous replication share. */
 final class SyncSteps {
@@ -22,7 +23,8 @@ final class SyncSteps {
     }
 
     static void patch(ClusterHarness harness, String json) throws Exception {
-        assertThat(SwitchoverIT.request(harness.leader(), "PATCH", "/config", json)).startsWith("200");
+        assertThat(SwitchoverIT.request(harness.leader(), "PATCH", "/config", json))
+                .startsWith("200");
     }
 
     /** Waits until the key sync lists so many standbys, and they know it. */
@@ -31,7 +33,8 @@ final class SyncSteps {
         harness.await(count + " standbys that answer " + path, () -> {
             voters.clear();
             for (DemoNode node : harness.nodes()) {
-                if (answers(harness, node, path, 200) && !harness.document(node, "/patroni").containsKey("regent_abstains")) {
+                if (answers(harness, node, path, 200)
+                        && !harness.document(node, "/patroni").containsKey("regent_abstains")) {
                     voters.add(node);
                 }
             }
@@ -47,20 +50,26 @@ final class SyncSteps {
     /** Waits until a node acknowledges some rows that are sent from now on, and returns it. */
     static DemoNode awaitWrites(ClusterHarness harness) throws Exception {
         long since = System.nanoTime();
-        Predicate<DemoNode> writes = node -> harness.writer(node).acks().stream().filter(ack -> ack.sent() - since > 0).count() > 100;
+        Predicate<DemoNode> writes = node -> harness.writer(node).acks().stream()
+                        .filter(ack -> ack.sent() - since > 0)
+                        .count()
+                > 100;
         harness.await("writes", () -> harness.nodes().stream().anyMatch(writes));
         return harness.nodes().stream().filter(writes).findFirst().orElseThrow();
     }
 
     static DemoNode assertNoRowIsLost(ClusterHarness harness) throws Exception {
         DemoNode primary = awaitWrites(harness);
-        assertThat(SwitchoverIT.missing(harness, primary)).as("acknowledged rows that " + primary.name() + " lacks").isEmpty();
+        assertThat(SwitchoverIT.missing(harness, primary))
+                .as("acknowledged rows that " + primary.name() + " lacks")
+                .isEmpty();
         return primary;
     }
 
     /** The standby gets no more WAL, and the primary does not notice. */
     static void holdBackWal(ClusterHarness harness, DemoNode primary, DemoNode standby) throws Exception {
-        String sender = "SELECT pid FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '" + standby.name() + "'";
+        String sender = "SELECT pid FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '"
+                + standby.name() + "'";
         ClusterHarness.signal("STOP", Long.parseLong(harness.answer(primary, sender)));
     }
 }

@@ -1,26 +1,25 @@
 package org.pgregent.launcher.it;
 
-import java.util.List;
-import org.junit.jupiter.api.Timeout;
-import org.pgregent.launcher.demo.DemoNode;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.Test;
-import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.Tag;
-import java.nio.file.Path;
-import org.junit.jupiter.params.provider.ValueSource;
-import java.util.Collections;
-import java.util.ArrayList;
-import org.junit.jupiter.params.ParameterizedTest;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.pgregent.launcher.it.SyncSteps.NAMES;
 import static org.pgregent.launcher.it.SyncSteps.answers;
 import static org.pgregent.launcher.it.SyncSteps.assertNoRowIsLost;
 import static org.pgregent.launcher.it.SyncSteps.awaitVoters;
 import static org.pgregent.launcher.it.SyncSteps.awaitWrites;
 import static org.pgregent.launcher.it.SyncSteps.holdBackWal;
 import static org.pgregent.launcher.it.SyncSteps.inMode;
-import static org.pgregent.launcher.it.SyncSteps.patch;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.launcher.demo.DemoNode;
 
 /** Faults on real processes, with a ledger of every acknowledged row. {@code docs/synchronous.md} has the lines LOST. */
 @Tag("long")
@@ -46,7 +45,9 @@ class SynchronousFaultsIT {
     @ValueSource(strings = {"on", "strict", "quorum", "off"})
     void noAcknowledgedRowIsLost(String mode) throws Exception {
         try (ExternalStore store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = inMode(ClusterHarness.create("faults-" + mode, 3, ClusterHarness.STEADY), mode).withStore(store.section(), store.settings()).started()) {
+                ClusterHarness harness = inMode(ClusterHarness.create("faults-" + mode, 3, ClusterHarness.STEADY), mode)
+                        .withStore(store.section(), store.settings())
+                        .started()) {
             harness.startWriters();
             List<Fault> faults = new ArrayList<>(List.of(Fault.values()));
             Collections.shuffle(faults);
@@ -54,8 +55,12 @@ class SynchronousFaultsIT {
             for (Fault fault : faults) {
                 harness.awaitWhole();
                 DemoNode primary = awaitWrites(harness);
-                DemoNode ahead = mode.equals("off") ? harness.nodesBut(primary).get(0)
-                        : (mode.equals("quorum") ? awaitVoters(harness, "/quorum", 2) : awaitVoters(harness, "/sync", 1)).get(0);
+                DemoNode ahead = mode.equals("off")
+                        ? harness.nodesBut(primary).get(0)
+                        : (mode.equals("quorum")
+                                        ? awaitVoters(harness, "/quorum", 2)
+                                        : awaitVoters(harness, "/sync", 1))
+                                .get(0);
                 happen(fault, harness, store, primary, ahead, !mode.equals("off"));
                 harness.awaitWhole();
                 int all = SwitchoverIT.missing(harness, awaitWrites(harness)).size();
@@ -66,8 +71,18 @@ class SynchronousFaultsIT {
         }
     }
 
-    private static void happen(Fault fault, ClusterHarness harness, ExternalStore store, DemoNode primary, DemoNode ahead, boolean synchronous) throws Exception {
-        DemoNode behind = harness.nodesBut(primary).stream().filter(node -> !node.equals(ahead)).findFirst().orElseThrow();
+    private static void happen(
+            Fault fault,
+            ClusterHarness harness,
+            ExternalStore store,
+            DemoNode primary,
+            DemoNode ahead,
+            boolean synchronous)
+            throws Exception {
+        DemoNode behind = harness.nodesBut(primary).stream()
+                .filter(node -> !node.equals(ahead))
+                .findFirst()
+                .orElseThrow();
         long since = System.nanoTime();
         switch (fault) {
             case NODE_LOST -> {
@@ -96,7 +111,9 @@ class SynchronousFaultsIT {
                 int before = harness.logOf(behind).length();
                 harness.killAgentAndPostgres(primary);
                 harness.killAgentAndPostgres(ahead);
-                harness.await(behind.name() + " decides", () -> harness.logOf(behind).indexOf(REFUSAL, before) > 0 || !harness.isStandby(behind));
+                harness.await(
+                        behind.name() + " decides",
+                        () -> harness.logOf(behind).indexOf(REFUSAL, before) > 0 || !harness.isStandby(behind));
                 assertThat(harness.isStandby(behind)).isEqualTo(synchronous);
                 harness.start(ahead);
                 harness.awaitLeaderOtherThan(primary);
@@ -105,8 +122,10 @@ class SynchronousFaultsIT {
             case POSTGRES_KILLED -> harness.killPostgres(primary);
             case STANDBY_COPIED -> {
                 String started = harness.answer(ahead, OperationsIT.STARTED);
-                assertThat(SwitchoverIT.request(ahead, "POST", "/reinitialize", "{\"force\": true}")).startsWith("200");
-                harness.await("the copy", () -> !harness.answer(ahead, OperationsIT.STARTED).equals(started));
+                assertThat(SwitchoverIT.request(ahead, "POST", "/reinitialize", "{\"force\": true}"))
+                        .startsWith("200");
+                harness.await("the copy", () -> !harness.answer(ahead, OperationsIT.STARTED)
+                        .equals(started));
             }
         }
     }
@@ -118,14 +137,18 @@ class SynchronousFaultsIT {
     @Test
     void twoNodesInStrictModeDieInTurn() throws Exception {
         try (ExternalStore store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = inMode(ClusterHarness.create("in-turn", 2, ClusterHarness.STEADY), "strict").withStore(store.section(), store.settings()).started()) {
+                ClusterHarness harness = inMode(ClusterHarness.create("in-turn", 2, ClusterHarness.STEADY), "strict")
+                        .withStore(store.section(), store.settings())
+                        .started()) {
             harness.startWriters();
             DemoNode one = awaitWrites(harness);
             DemoNode two = awaitVoters(harness, "/sync", 1).get(0);
             harness.killAgentAndPostgres(one);
-            harness.awaitInLog(two, "Commits will be delayed. Waiting for [" + one.name() + "] before clients are admitted");
+            harness.awaitInLog(
+                    two, "Commits will be delayed. Waiting for [" + one.name() + "] before clients are admitted");
             assertThat(SwitchoverIT.request(two, "GET", "/primary", "")).startsWith("503");
-            assertThat(SwitchoverIT.request(two, "GET", "/regent/explain", "")).contains("\"not_streaming\": [\"" + one.name());
+            assertThat(SwitchoverIT.request(two, "GET", "/regent/explain", ""))
+                    .contains("\"not_streaming\": [\"" + one.name());
             assertThat(harness.writer(two).acks()).isEmpty();
 
             harness.killAgentAndPostgres(two);

@@ -1,28 +1,26 @@
 package org.pgregent.launcher.it;
 
-import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.launcher.demo.DemoNode;
-import org.junit.jupiter.api.Test;
-import java.util.Optional;
-import java.util.Map;
-import org.junit.jupiter.api.Tag;
-import org.pgregent.dcs.spi.DcsSnapshot;
-import java.nio.file.Path;
-import java.nio.file.Files;
-import org.pgregent.dcs.spi.Dcs;
-import java.util.ArrayList;
-import java.util.stream.Stream;
-import java.util.List;
-import org.junit.jupiter.api.Timeout;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.launcher.it.SyncSteps.NAMES;
 import static org.pgregent.launcher.it.SyncSteps.answers;
 import static org.pgregent.launcher.it.SyncSteps.assertNoRowIsLost;
 import static org.pgregent.launcher.it.SyncSteps.awaitVoters;
-import static org.pgregent.launcher.it.SyncSteps.awaitWrites;
-import static org.pgregent.launcher.it.SyncSteps.holdBackWal;
-import static org.pgregent.launcher.it.SyncSteps.inMode;
 import static org.pgregent.launcher.it.SyncSteps.patch;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.launcher.demo.DemoNode;
 
 /** One cluster goes through the synchronous modes with writes running. */
 @Tag("long")
@@ -31,12 +29,17 @@ class SynchronousIT {
 
     @Test
     void followsItsStandbysAndItsConfiguration() throws Exception {
-        try (ClusterHarness harness = ClusterHarness.create("synchronous", 3, ClusterHarness.LASTING).withOpenStore().started()) {
+        try (ClusterHarness harness = ClusterHarness.create("synchronous", 3, ClusterHarness.LASTING)
+                .withOpenStore()
+                .started()) {
             harness.startWriters();
             DemoNode leader = harness.leader();
             patch(harness, "{\"synchronous_mode\": true}");
             DemoNode first = awaitVoters(harness, "/sync", 1).get(0);
-            DemoNode second = harness.nodesBut(leader).stream().filter(node -> !node.equals(first)).findFirst().orElseThrow();
+            DemoNode second = harness.nodesBut(leader).stream()
+                    .filter(node -> !node.equals(first))
+                    .findFirst()
+                    .orElseThrow();
             isAsCaptured(harness, "04-synchronous", List.of(leader, second, first));
             assertThat(SwitchoverIT.request(leader, "POST", "/switchover", SwitchoverIT.order(leader, second)))
                     .isEqualTo("412 candidate name does not match with sync_standby");
@@ -52,21 +55,31 @@ class SynchronousIT {
 
             patch(harness, "{\"synchronous_mode\": \"quorum\"}");
             awaitVoters(harness, "/quorum", 2);
-            isAsCaptured(harness, "05-quorum", Stream.concat(Stream.of(leader), harness.nodesBut(leader).stream()).toList());
-            assertThat(SwitchoverIT.handOver(harness, leader, "/switchover", SwitchoverIT.order(leader, first))).startsWith("200");
+            isAsCaptured(
+                    harness,
+                    "05-quorum",
+                    Stream.concat(Stream.of(leader), harness.nodesBut(leader).stream())
+                            .toList());
+            assertThat(SwitchoverIT.handOver(harness, leader, "/switchover", SwitchoverIT.order(leader, first)))
+                    .startsWith("200");
             assertThat(assertNoRowIsLost(harness)).isEqualTo(first);
             awaitVoters(harness, "/quorum", 2);
             aForeignConnectionIsEnded(harness, first, second);
 
-            patch(harness, "{\"synchronous_mode\": false, \"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
-            harness.await("the user's own names", () -> harness.answer(first, NAMES).equals("*"));
+            patch(
+                    harness,
+                    "{\"synchronous_mode\": false, \"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
+            harness.await(
+                    "the user's own names", () -> harness.answer(first, NAMES).equals("*"));
             assertThat(key(harness)).isEmpty();
         }
     }
 
     private static Optional<String> key(ClusterHarness harness) throws Exception {
         try (Dcs store = harness.store()) {
-            return store.readAll("/service/demo", ClusterHarness.PATIENCE).get("/service/demo/sync").map(DcsSnapshot.Entry::text);
+            return store.readAll("/service/demo", ClusterHarness.PATIENCE)
+                    .get("/service/demo/sync")
+                    .map(DcsSnapshot.Entry::text);
         }
     }
 
@@ -74,7 +87,8 @@ class SynchronousIT {
     private static void isAsCaptured(ClusterHarness harness, String situation, List<DemoNode> nodes) throws Exception {
         List<String> facts = new ArrayList<>(List.of("sync " + key(harness).orElseThrow()));
         for (DemoNode node : nodes) {
-            harness.await(node.name() + " has caught up", () -> !harness.document(node, "/patroni").containsKey("regent_abstains"));
+            harness.await(node.name() + " has caught up", () -> !harness.document(node, "/patroni")
+                    .containsKey("regent_abstains"));
             StringBuilder codes = new StringBuilder(node.name());
             for (String path : List.of("/primary", "/replica", "/read-only", "/sync", "/async", "/quorum")) {
                 codes.append(' ').append(path).append('=').append(SwitchoverIT.request(node, "GET", path, ""), 0, 3);
@@ -82,12 +96,20 @@ class SynchronousIT {
             facts.add(codes.toString());
             Map<String, Object> status = harness.document(node, "/patroni");
             facts.add(node.name() + " fields " + String.join(",", status.keySet()));
-            rows(status.get("replication")).forEach(row -> facts.add(row.get("application_name") + " row " + row.get("sync_state") + " " + row.get("sync_priority")));
-            SwitchoverIT.request(node, "GET", "/metrics", "").lines().filter(line -> line.matches("patroni_(sync|quorum)_standby.*")).forEach(facts::add);
+            rows(status.get("replication"))
+                    .forEach(row -> facts.add(row.get("application_name") + " row " + row.get("sync_state") + " "
+                            + row.get("sync_priority")));
+            SwitchoverIT.request(node, "GET", "/metrics", "")
+                    .lines()
+                    .filter(line -> line.matches("patroni_(sync|quorum)_standby.*"))
+                    .forEach(facts::add);
         }
-        rows(harness.document(nodes.get(0), "/cluster").get("members")).forEach(member -> facts.add(member.get("name") + " role " + member.get("role")));
+        rows(harness.document(nodes.get(0), "/cluster").get("members"))
+                .forEach(member -> facts.add(member.get("name") + " role " + member.get("role")));
         String captured = Files.readString(Path.of("src/test/resources/captured", situation + "-facts.txt"));
-        assertThat(Shapes.table(String.join("\n", facts), nodes.stream().map(DemoNode::name).toList()))
+        assertThat(Shapes.table(
+                        String.join("\n", facts),
+                        nodes.stream().map(DemoNode::name).toList()))
                 .isEqualTo(Shapes.table(captured, List.of("n0", "n1", "n2")));
     }
 
@@ -99,29 +121,46 @@ class SynchronousIT {
         harness.execute(leader, "ALTER ROLE replicator SET synchronous_commit = off");
         harness.execute(leader, "ALTER SYSTEM SET synchronous_standby_names = ''");
         harness.answer(leader, "SELECT pg_reload_conf()");
-        harness.awaitInLog(leader, "was changed to '' by hand", "was set by ALTER SYSTEM", "role replicator synchronous_commit=off");
+        harness.awaitInLog(
+                leader,
+                "was changed to '' by hand",
+                "was set by ALTER SYSTEM",
+                "role replicator synchronous_commit=off");
         DemoNode voter = awaitVoters(harness, "/sync", 1).get(0);
         assertThat(harness.answer(leader, NAMES)).contains(voter.name());
     }
 
     private static void aStandbyThatDoesNotReplayIsReplaced(ClusterHarness harness, DemoNode leader) throws Exception {
         DemoNode voter = awaitVoters(harness, "/sync", 1).get(0);
-        patch(harness, "{\"maximum_lag_on_syncnode\": 1000000, \"postgresql\": {\"parameters\": {\"synchronous_commit\": \"remote_apply\"}}}");
-        harness.await("remote_apply", () -> harness.answer(leader, "SHOW synchronous_commit").equals("remote_apply"));
+        patch(
+                harness,
+                "{\"maximum_lag_on_syncnode\": 1000000, \"postgresql\": {\"parameters\": {\"synchronous_commit\": \"remote_apply\"}}}");
+        harness.await("remote_apply", () -> harness.answer(leader, "SHOW synchronous_commit")
+                .equals("remote_apply"));
         harness.execute(voter, "SELECT pg_wal_replay_pause()");
         harness.execute(leader, "CREATE TABLE big AS SELECT generate_series(1, 50000)");
         assertThat(harness.answer(leader, NAMES)).doesNotContain(voter.name());
         harness.execute(voter, "SELECT pg_wal_replay_resume()");
     }
 
-    private static void aForeignConnectionIsEnded(ClusterHarness harness, DemoNode leader, DemoNode voter) throws Exception {
+    private static void aForeignConnectionIsEnded(ClusterHarness harness, DemoNode leader, DemoNode voter)
+            throws Exception {
         Path wal = Files.createDirectory(harness.cluster().folder().resolve("foreign-wal"));
         String asTheVoter = harness.answer(voter, "SHOW primary_conninfo");
-        Process foreign = new ProcessBuilder(TestedPostgres.binDir().resolve("pg_receivewal").toString(), "--synchronous", "--no-loop", "-D", wal.toString(), "-d", asTheVoter)
-                .inheritIO().start();
+        Process foreign = new ProcessBuilder(
+                        TestedPostgres.binDir().resolve("pg_receivewal").toString(),
+                        "--synchronous",
+                        "--no-loop",
+                        "-D",
+                        wal.toString(),
+                        "-d",
+                        asTheVoter)
+                .inheritIO()
+                .start();
         try {
             harness.awaitInLog(leader, "a foreign replication connection has the name of member " + voter.name());
-            harness.await("its end, and the voter's", () -> !foreign.isAlive() && answers(harness, voter, "/async", 200));
+            harness.await(
+                    "its end, and the voter's", () -> !foreign.isAlive() && answers(harness, voter, "/async", 200));
         } finally {
             foreign.destroyForcibly();
         }

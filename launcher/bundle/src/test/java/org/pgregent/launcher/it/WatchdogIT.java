@@ -67,7 +67,9 @@ class WatchdogIT {
             assertThat(b.written()).startsWith("[");
 
             harness.killAgent(second);
-            harness.await("the guard has ended PostgreSQL", () -> harness.isInRecovery(second).isEmpty()); assertThat(b.written()).as("the machine is left to be reset").doesNotEndWith("V");
+            harness.await("the guard has ended PostgreSQL", () -> harness.isInRecovery(second)
+                    .isEmpty());
+            assertThat(b.written()).as("the machine is left to be reset").doesNotEndWith("V");
         }
     }
 
