@@ -2,7 +2,7 @@ package org.pgregent.core.model;
 
 import java.util.Collections;
 import java.util.Set;
-import java.util.SortedSet;
+import java.util.NavigableSet;
 import java.util.TreeSet;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  * @param standbys empty with a count of 1: commits wait until there are other names
  * @param any written with {@code ANY}, as in quorum mode
  */
-public record StandbyNames(int count, SortedSet<String> standbys, boolean any) {
+public record StandbyNames(int count, NavigableSet<String> standbys, boolean any) {
 
     public static final StandbyNames NONE = new StandbyNames(0, new TreeSet<>(), false);
 
@@ -32,10 +32,10 @@ public record StandbyNames(int count, SortedSet<String> standbys, boolean any) {
     }
 
     /** PostgreSQL compares names without their case, and so does this set. */
-    public static SortedSet<String> setOf(Stream<String> names) {
-        SortedSet<String> set = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
+    public static NavigableSet<String> setOf(Stream<String> names) {
+        NavigableSet<String> set = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
         names.forEach(set::add);
-        return Collections.unmodifiableSortedSet(set);
+        return Collections.unmodifiableNavigableSet(set);
     }
 
     /** @param text one that PostgreSQL has accepted */

@@ -5,7 +5,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
-import java.util.SortedSet;
+import java.util.NavigableSet;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param leader empty: synchronous replication is not active
  * @param voters the field {@code sync_standby}
  */
-public record SyncView(Optional<String> leader, int quorum, SortedSet<String> voters) {
+public record SyncView(Optional<String> leader, int quorum, NavigableSet<String> voters) {
 
     public SyncView {
         voters = StandbyNames.setOf(voters.stream());
@@ -32,7 +32,7 @@ public record SyncView(Optional<String> leader, int quorum, SortedSet<String> vo
 
     /** A quorum that cannot be read counts as the highest, because too few votes could lose a commit. */
     public static SyncView of(Map<String, Object> fields) {
-        SortedSet<String> voters = StandbyNames.setOf(text(fields.get("sync_standby")).stream()
+        NavigableSet<String> voters = StandbyNames.setOf(text(fields.get("sync_standby")).stream()
                 .flatMap(names -> Arrays.stream(names.split(",")))
                 .map(String::strip)
                 .filter(name -> !name.isEmpty()));
@@ -99,7 +99,7 @@ public record SyncView(Optional<String> leader, int quorum, SortedSet<String> vo
 
     /** Fewer voters with the same quorum are safe with all names with which this key is. */
     public SyncView keeping(Predicate<String> stays) {
-        SortedSet<String> rest = StandbyNames.setOf(voters.stream().filter(stays));
+        NavigableSet<String> rest = StandbyNames.setOf(voters.stream().filter(stays));
         return new SyncView(leader, Math.min(quorum, rest.size()), rest);
     }
 

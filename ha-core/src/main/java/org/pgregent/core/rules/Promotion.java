@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.MemberView;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -97,7 +98,8 @@ final class Promotion {
                 && s.memory().promotion().nextTimeline().equals(onRecord)) {
             return Optional.empty();
         }
-        long last = Stream.of(s.postgres().wal().timeline(), s.cluster().lastTimelineTaken())
+        // If the store has lost its data, only the members still know which timelines there were.
+long last = Stream.concat(Stream.of(s.postgres().wal().timeline(), s.cluster().lastTimelineTaken()), s.cluster().members().stream().map(MemberView::timeline))
                 .flatMap(Optional::stream)
                 .mapToLong(Timeline::number)
                 .max()

@@ -4,7 +4,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedSet;
+import java.util.NavigableSet;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -33,7 +33,7 @@ public final class Standbys {
         // A commit that only a nofailover node has confirmed leaves no node that may lead. So those only fill up.
         long mayLead =
                 inOrder.stream().filter(member -> !member.tags().noFailover()).count();
-        SortedSet<String> chosen = StandbyNames.setOf(inOrder.stream()
+        NavigableSet<String> chosen = StandbyNames.setOf(inOrder.stream()
                 .limit(Math.max(settings.nodeCount(), settings.isQuorum() ? mayLead : 0))
                 .map(member -> member.name().value()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());

@@ -2,7 +2,7 @@ package org.pgregent.core.sync;
 
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedSet;
+import java.util.NavigableSet;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -45,7 +45,7 @@ public final class SyncPlanner {
         }
         // Step 2: the wanted key. While a standby catches up, it is left out, or in quorum mode the quorum is higher.
         Predicate<SyncView> allowed = next -> next.isSafeWith(names) && keepsFormerCommits(sync, next, caughtUp);
-        SortedSet<String> ready = StandbyNames.setOf(wanted.standbys().stream()
+        NavigableSet<String> ready = StandbyNames.setOf(wanted.standbys().stream()
                 .filter(name ->
                         wanted.any() || caughtUp.contains(name) || sync.voters().contains(name)));
         int lowest = wanted.standbys().size() - wanted.count();
@@ -54,14 +54,14 @@ public final class SyncPlanner {
                 .findFirst()
                 .filter(next -> !next.equals(sync));
         // Step 3: if commits wait for a voter that is not wanted, it leaves the key, so that step 1 becomes possible.
-        SortedSet<String> staying = sync.keeping(wanted.standbys()::contains).voters();
+        NavigableSet<String> staying = sync.keeping(wanted.standbys()::contains).voters();
         if (key.isEmpty() && !names.equals(wanted) && !staying.equals(sync.voters())) {
             key = withQuorums(sync, staying, 0, staying.size()).filter(allowed).findFirst();
         }
         return key.map(Step.Key::new);
     }
 
-    private static Stream<SyncView> withQuorums(SyncView sync, SortedSet<String> voters, int lowest, int highest) {
+    private static Stream<SyncView> withQuorums(SyncView sync, NavigableSet<String> voters, int lowest, int highest) {
         return IntStream.rangeClosed(lowest, highest).mapToObj(quorum -> new SyncView(sync.leader(), quorum, voters));
     }
 

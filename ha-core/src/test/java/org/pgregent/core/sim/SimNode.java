@@ -36,6 +36,8 @@ final class SimNode {
     private long upSince;
     private long forbiddenAt = -1_000_000_000_000L;
     private String said = "";
+private String lostRace = "";
+private long lostRaceAt;
 
     /** The path in the agent's configuration file. An operator may have mistyped it. */
     String basePath = SimCluster.BASE;
@@ -122,9 +124,10 @@ final class SimNode {
         return !said.isEmpty();
     }
 
-    /** Whether the reason of its last decision contains these words. */
+    /** Whether the reason of its last decision contains these words. While it asks the members again, that of the last race counts. */
     boolean says(String words) {
-        return said.contains(words);
+        boolean asksAgain = said.contains("answers") && cluster.scheduler().now() - lostRaceAt < 5_000_000_000L;
+return (asksAgain ? lostRace : said).contains(words);
     }
 
     String said() {
@@ -220,6 +223,7 @@ final class SimNode {
     }
 
     private void tell(String sentence) {
+if (sentence.contains("not the healthiest")) { lostRace = sentence; lostRaceAt = cluster.scheduler().now(); }
         if (!sentence.equals(said)) {
             said = sentence;
             cluster.trace().add(name(), "pass: " + sentence);

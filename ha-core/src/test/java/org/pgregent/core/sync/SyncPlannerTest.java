@@ -13,7 +13,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedSet;
+import java.util.NavigableSet;
 import java.util.stream.Stream;
 import java.util.zip.GZIPInputStream;
 import org.junit.jupiter.api.BeforeAll;
@@ -39,7 +39,7 @@ class SyncPlannerTest {
         }
     }
 
-    private static SortedSet<String> set(String letters) {
+    private static NavigableSet<String> set(String letters) {
         return StandbyNames.setOf(letters.chars().filter(Character::isLetter).mapToObj(Character::toString));
     }
 
@@ -68,7 +68,7 @@ class SyncPlannerTest {
 
     /** The model keeps present standbys, and chooses others by their name. */
     private static StandbyNames wanted(SyncView key, StandbyNames names, Set<String> active, SyncSettings settings) {
-        SortedSet<String> chosen = StandbyNames.setOf(Stream.of(key.voters(), names.standbys(), active)
+        NavigableSet<String> chosen = StandbyNames.setOf(Stream.of(key.voters(), names.standbys(), active)
                 .flatMap(Set::stream)
                 .filter(active::contains)
                 .distinct()
