@@ -208,7 +208,7 @@ public final class Agent implements AutoCloseable {
         return failsafe.sleep(untilTheStop(sleep, decision, now));
     }
 
-    /** The action and the write of the member key may have taken long since the decision, and the time to stop is nearer by that. */
+    /** Shortens the sleep by the time this pass took after its decision, so that a primary wakes in time to stop. */
     private Duration untilTheStop(Duration sleep, Decision decision, Now decided) {
         boolean writes = lastSeenWritable
                 || decision.action() instanceof Action.Task task && task.kind().makesWritable();

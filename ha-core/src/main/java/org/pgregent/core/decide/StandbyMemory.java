@@ -44,7 +44,7 @@ public record StandbyMemory(
                 .flatMap(answer -> PromotionMemory.Place.of(answer.timeline(), answer.position()));
     }
 
-    /** Then its member key has the tag nosync, which a leader that runs Patroni obeys, too. */
+    /** While it is unfit, this node publishes the tag nosync, which a leader that runs Patroni obeys, too. */
     public boolean isUnfit() {
         return leavingSince.isPresent() || copyRunsSince.isPresent();
     }

@@ -94,12 +94,6 @@ final class DynamicChecks {
         return value instanceof List<?> list && list.stream().allMatch(Map.class::isInstance);
     }
 
-    private static boolean isOn(DynamicConfig config, String key) {
-        return Optional.ofNullable(config.document().get(key))
-                .flatMap(Conversions::bool)
-                .orElse(false);
-    }
-
     private static void booleans(Map<String, Object> section, String at, List<String> keys, List<String> warnings) {
         for (String key : keys) {
             Object value = section.get(key);

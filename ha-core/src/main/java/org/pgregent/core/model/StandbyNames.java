@@ -1,8 +1,8 @@
 package org.pgregent.core.model;
 
 import java.util.Collections;
-import java.util.Set;
 import java.util.NavigableSet;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;

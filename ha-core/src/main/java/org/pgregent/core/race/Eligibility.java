@@ -53,14 +53,14 @@ public final class Eligibility {
                         "a fresh copy"));
     }
 
-    /** The key sync proves more than lag and timeline can: WAL that such a node lacks after an election was never acknowledged. */
+    /** Members of the key sync are not checked for lag and timeline: the one that wins an election has all acknowledged commits. */
     private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         return cluster.bindingSync(settings)
                 .filter(sync -> sync.isMember(candidate.name()))
                 .isPresent();
     }
 
-    /** A node that does not know where it is, or that missed the last switch of timelines, never leads: not by order either. */
+    /** Refuses a node whose position is unknown, or that is on an older timeline and not in the key sync; for orders by hand, too. */
     public static Optional<Objection> misplaced(Candidate candidate, ClusterView cluster, Settings settings) {
         if (candidate.position().isEmpty()) {
             return objection(Clause.NO_POSITION, "my wal position is not known", "at an unknown position");
@@ -80,7 +80,7 @@ public final class Eligibility {
                         "on timeline %s, behind the cluster's timeline %s".formatted(own, last)));
     }
 
-    /** An order by hand may choose a node that lags. */
+    /** Refuses a node that is more than maximum_lag_on_failover behind and not in the key sync. A manual failover skips this clause. */
     public static Optional<Objection> lagging(Candidate candidate, ClusterView cluster, Settings settings) {
         long lag = lag(candidate, cluster);
         long most = settings.maximumLagOnFailover();

@@ -84,7 +84,7 @@ public final class Race {
         return misplaced.orElseGet(() -> noPrimary(s));
     }
 
-    /** The same for a node whose PostgreSQL was restarted since, and tells less of its WAL than it has. */
+    /** After a restart PostgreSQL reports less WAL than it has, so this only checks that no other node is primary. */
     public static Verdict noPrimary(Situation s) {
         return first(
                 () -> unanswered(s, s.memory().startedNanos(), Duration.ofMillis(200)),

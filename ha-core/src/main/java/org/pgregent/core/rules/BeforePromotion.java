@@ -16,7 +16,7 @@ final class BeforePromotion {
     private BeforePromotion() {}
 
     /**
-     * What this node took the leader key on must still hold. Example: it slept after the race, and another node led and was lost
+     * Checks that this node would still win the race. Example: it slept after the race, and another node led and was lost
      * meanwhile.
      */
     static Optional<Decision> giveUpUnlessStillWon(Situation s) {
@@ -29,16 +29,20 @@ final class BeforePromotion {
                     .flatMap(reason -> released(s, reason)));
         }
         Optional<Versioned<FailoverRequest>> order = s.order();
-        boolean tookForIt = order.isPresent() && s.memory().race().tookFor().equals(order.map(Versioned::version));
-        boolean whole = Candidacy.hasAll(s, Candidacy.position(s));
-        if (!s.isAskedToLead() || order.get().value().isSwitchover() && !tookForIt) {
+        boolean tookKeyForOrder =
+                order.isPresent() && s.memory().race().tookFor().equals(order.map(Versioned::version));
+        boolean hasAllWal = Candidacy.hasAll(s, Candidacy.position(s));
+        if (!s.isAskedToLead() || order.get().value().isSwitchover() && !tookKeyForOrder) {
             // In a switchover the old leader's position does not count once everything it published is here.
             return unless(
                     s,
                     Race.again(
-                            s, name -> tookForIt && whole && order.get().value().isFrom(name)));
+                            s,
+                            name -> tookKeyForOrder
+                                    && hasAllWal
+                                    && order.get().value().isFrom(name)));
         }
-        return order.get().value().isSwitchover() && !whole
+        return order.get().value().isSwitchover() && !hasAllWal
                 ? released(s, Candidacy.lacking(s))
                 : unless(s, Race.againByOrder(s));
     }

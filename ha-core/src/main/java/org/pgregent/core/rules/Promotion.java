@@ -1,6 +1,5 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.MemberView;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -8,6 +7,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Timeline;
@@ -99,7 +99,9 @@ final class Promotion {
             return Optional.empty();
         }
         // If the store has lost its data, only the members still know which timelines there were.
-long last = Stream.concat(Stream.of(s.postgres().wal().timeline(), s.cluster().lastTimelineTaken()), s.cluster().members().stream().map(MemberView::timeline))
+        long last = Stream.concat(
+                        Stream.of(s.postgres().wal().timeline(), s.cluster().lastTimelineTaken()),
+                        s.cluster().members().stream().map(MemberView::timeline))
                 .flatMap(Optional::stream)
                 .mapToLong(Timeline::number)
                 .max()

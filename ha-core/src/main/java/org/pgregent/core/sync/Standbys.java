@@ -2,9 +2,9 @@ package org.pgregent.core.sync;
 
 import java.util.Comparator;
 import java.util.List;
+import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.Set;
-import java.util.NavigableSet;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -30,7 +30,7 @@ public final class Standbys {
                         settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
                 .sorted(bestFirst(s, sync))
                 .toList();
-        // A commit that only a nofailover node has confirmed leaves no node that may lead. So those only fill up.
+        // If only a nofailover node has a commit, no node may lead. So it is chosen only if others are too few.
         long mayLead =
                 inOrder.stream().filter(member -> !member.tags().noFailover()).count();
         NavigableSet<String> chosen = StandbyNames.setOf(inOrder.stream()
@@ -52,6 +52,7 @@ public final class Standbys {
         // After a start or a promotion the voters need a moment to connect. Without them commits would not wait.
         boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
         // A node outside of the failsafe key may not lead, so it enters that key first.
+        // While a write of that key is unconfirmed, the node may still drop out of it.
         boolean admitted = sync.isVoter(member.name())
                 || s.cluster().failsafeAdmits(member.name())
                         && s.failsafe().key().triedNanos().isEmpty();

@@ -22,16 +22,23 @@ class MutantsTest {
     /**
      * The first seed to try for mistakes that few seeds find. If that seed no longer finds the mistake, the next ones are tried.
      */
-    private static final Map<String, Integer> FIRST_SEEDS = Map.of(
-            "promotes-beside-the-record", 434,
-            "forgets-the-order", 381,
-            "timeline-number-given-twice", 228,
-            "released-unseen", 99,
-            "seen-stopped-too-early", 65,
-            "nobody-races", 53,
-            "reads-the-past", 52,
-            "demotes-in-fair-weather", 42,
-            "stops-at-once", 31);
+    private static final Map<String, Integer> FIRST_SEEDS = Map.ofEntries(
+            Map.entry("promotes-beside-the-record", 434),
+            Map.entry("forgets-the-order", 381),
+            Map.entry("timeline-number-given-twice", 228),
+            Map.entry("released-unseen", 99),
+            Map.entry("seen-stopped-too-early", 65),
+            Map.entry("nobody-races", 53),
+            Map.entry("reads-the-past", 52),
+            Map.entry("demotes-in-fair-weather", 42),
+            Map.entry("stops-at-once", 31),
+            Map.entry("sync-members", 1_000_023),
+            Map.entry("sync-votes", 1_000_023),
+            Map.entry("sync-copy", 1_000_038),
+            Map.entry("sync-last-check", 1_000_058),
+            Map.entry("sync-never-empty", 1_000_014),
+            Map.entry("sync-gate-restart", 1_000_014),
+            Map.entry("sync-map", 3_000_001));
 
     @TestFactory
     Stream<DynamicTest> isFound() {

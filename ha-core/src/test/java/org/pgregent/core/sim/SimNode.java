@@ -36,8 +36,8 @@ final class SimNode {
     private long upSince;
     private long forbiddenAt = -1_000_000_000_000L;
     private String said = "";
-private String lostRace = "";
-private long lostRaceAt;
+    private String lostRace = "";
+    private long lostRaceAt;
 
     /** The path in the agent's configuration file. An operator may have mistyped it. */
     String basePath = SimCluster.BASE;
@@ -127,7 +127,7 @@ private long lostRaceAt;
     /** Whether the reason of its last decision contains these words. While it asks the members again, that of the last race counts. */
     boolean says(String words) {
         boolean asksAgain = said.contains("answers") && cluster.scheduler().now() - lostRaceAt < 5_000_000_000L;
-return (asksAgain ? lostRace : said).contains(words);
+        return (asksAgain ? lostRace : said).contains(words);
     }
 
     String said() {
@@ -223,7 +223,10 @@ return (asksAgain ? lostRace : said).contains(words);
     }
 
     private void tell(String sentence) {
-if (sentence.contains("not the healthiest")) { lostRace = sentence; lostRaceAt = cluster.scheduler().now(); }
+        if (sentence.contains("not the healthiest")) {
+            lostRace = sentence;
+            lostRaceAt = cluster.scheduler().now();
+        }
         if (!sentence.equals(said)) {
             said = sentence;
             cluster.trace().add(name(), "pass: " + sentence);

@@ -226,7 +226,7 @@ final class SyncPromise {
             case 2 ->
                 operator.set(
                         "maximum_lag_on_syncnode",
-                        chance.nextInt(2) * 20 * cluster.setup().commitBytes());
+                        chance.nextInt(2) * 20L * cluster.setup().commitBytes());
             case 3 -> operator.set("synchronous_mode_strict", chance.nextBoolean());
             default -> operator.set("synchronous_mode", "off");
         }
