@@ -363,8 +363,8 @@ class GuardIT {
     void leavesOtherProcessesAlone() throws Exception {
         node.primary();
         node.guard.ensure(LONG);
-        // Three processes that must survive: one works in the folder but is no server,
-        // one has the server's name but works elsewhere, and one is the server of another folder.
+        // Three processes that must survive: one works in the folder but is no server, one has the server's name but
+        // works elsewhere, and one is the server of another folder.
         Process visitor = new ProcessBuilder("sleep", "600")
                 .directory(node.dataDir().toFile())
                 .start();

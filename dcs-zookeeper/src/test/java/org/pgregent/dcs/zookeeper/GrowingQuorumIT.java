@@ -129,8 +129,8 @@ class GrowingQuorumIT {
                 awaitWritten(dcs, "/it/a", "1");
                 ensemble.another();
                 ensemble.another();
-                // Both new servers start at once,
-                // with a list in which they are a majority, while the old server is down.
+                // Both new servers start at once, with a list in which they are a majority, while the old server is
+                // down.
                 ensemble.kill(1);
                 for (int id = 2; id <= 3; id++) {
                     ensemble.configure(id, 2, 1, 2, 3);

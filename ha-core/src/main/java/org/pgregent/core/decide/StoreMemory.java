@@ -70,8 +70,7 @@ public record StoreMemory(
                 .filter(key -> cluster.systemId().isPresent())
                 .map(Versioned::version);
         // Example: the store loses its data twice, and n1 hangs between. It does not see that n2 led meanwhile, and n2
-        // may
-        // still write. But the initialize key is another one now.
+        // may still write. But the initialize key is another one now.
         boolean lostData = initialize.isPresent() && !initialize.equals(registered);
         Optional<Long> since = lostData ? Optional.empty() : leaderlessSince;
         return new StoreMemory(

@@ -32,8 +32,7 @@ final class Candidacy {
         Optional<Versioned<FailoverRequest>> order = s.order();
         if (s.request().isPresent() && order.isEmpty() && timeIsUp(s)) {
             // An agent of Patroni waits for the candidate even before the scheduled time, and the candidate may wait
-            // for that
-            // agent.
+            // for that agent.
             return s.then(
                     new Action.ClearFailover(s.request().get().version()),
                     "the leader is gone that was to hand over later: the scheduled switchover is void");
@@ -86,8 +85,7 @@ final class Candidacy {
     private static Optional<Decision> asCandidate(Situation s, Versioned<FailoverRequest> order) {
         FailoverRequest request = order.value();
         // A failover to a named node takes the WAL that this node has. A switchover needs all that the old leader
-        // published,
-        // which after a clean stop is everything.
+        // published, which after a clean stop is everything.
         if (request.isSwitchover() && !hasAll(s, position(s))) {
             return wait(request, s, lacking(s));
         }

@@ -30,8 +30,7 @@ final class Fencing {
         }
         if (s.lease().lost() && storeWasWiped(s)) {
             // The store has lost all data. No other node can have been made leader by it before the guard's deadline,
-            // so this
-            // primary may register again until then, as if its agent had just begun.
+            // so this primary may register again until then, as if its agent had just begun.
             return s.then(
                     new Action.Wait(),
                     "the store has lost all its data; registering this primary again",

@@ -63,8 +63,7 @@ final class LeaderKey {
         boolean arm = (!s.paused() || s.guardedInPause()) && s.node().guard().alive();
         boolean armed = !arm || s.guardCovers();
         // Each pass begins with a renewal if that is due. If passes are slow, such as with a silent PostgreSQL, this
-        // would be due in every
-        // one of them, and no other rule would ever decide.
+        // would be due in every one of them, and no other rule would ever decide.
         boolean othersFirst = s.memory().leader().keptLast() && s.leaseHasTime();
         if ((!due || othersFirst) && history.isEmpty() && armed) {
             return Optional.empty();

@@ -73,8 +73,7 @@ final class Registration {
                 .since(s.memory().store().leaderlessSince().orElse(s.now().monotonicNanos()));
         boolean cascaded = s.postgres().upstream().filter(s.cluster()::isMember).isPresent();
         // In half ttls: a node that belonged to the cluster comes before one whose data was never registered, or is of
-        // another
-        // cluster.
+        // another cluster.
         int halves = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
         Duration patience = s.settings().ttl().multipliedBy(halves).dividedBy(2);
         // A running primary goes first: it has what the others may lack. They wait for it.

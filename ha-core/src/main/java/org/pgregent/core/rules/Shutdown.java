@@ -102,8 +102,7 @@ final class Shutdown {
                         .with(s.memory().handover().at(Successor.phase(s, Phase.STOP, Optional.empty())))
                 : s.memory();
         // After its last checkpoint PostgreSQL writes nothing more: it only waits for an archive or for a slow standby,
-        // and may
-        // be killed.
+        // and may be killed.
         boolean written = s.postgres().control().map(Control::cleanlyShutDown).orElse(false);
         return s.start(
                 new Action.StopPostgres(failed == STOPS_MAX - 1 && written),

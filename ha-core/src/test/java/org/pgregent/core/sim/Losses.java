@@ -61,10 +61,8 @@ final class Losses {
         String what = "%s is primary at %s, and %d bytes up to the write acknowledged at %s are gone"
                 .formatted(node.name(), wal, lost, acknowledged);
         // Clusters without drawn faults are skipped, because their tests may crash machines. Members tagged {@code
-        // nostream} are
-        // skipped, because they read from the archive and lag: such a member may win while the only one with all WAL is
-        // being
-        // restarted.
+        // nostream} are skipped, because they read from the archive and lag: such a member may win while the only one
+        // with all WAL is being restarted.
         if (!ranOut
                 && cluster.setup().isOrderly()
                 && !cluster.setup().isQuiet()

@@ -52,8 +52,8 @@ final class Mistakes {
     /** Not in pause: the store would lose the pause flag too, and no invariant covers that. */
     void wipeTheStore() {
         // One node must have the cluster's data, and none the data of another cluster: if the members were down for
-        // longer than a
-        // ttl, that other cluster would be registered, and the members would refuse to join it (docs/safety.md).
+        // longer than a ttl, that other cluster would be registered, and the members would refuse to join it
+        // (docs/safety.md).
         boolean dataIsThere =
                 cluster.nodes().stream().map(SimNode::postgres).anyMatch(pg -> pg.folder == DataDir.PRESENT);
         dataIsThere &= cluster.nodes().stream()

@@ -37,8 +37,7 @@ final class Operations {
             case 0 -> place(node, new NodeOrder.Restart(new RestartRequest(Map.of("role", "replica"))));
             case 1 -> {
                 // If the start times out, the cluster fails over and may lose the last writes. So the timeout is long
-                // where no
-                // write may be lost.
+                // where no write may be lost.
                 int least = cluster.setup().isOrderly() ? 60 : 1;
                 place(node, new NodeOrder.Restart(new RestartRequest(Map.of("timeout", least + chance.nextInt(5)))));
             }

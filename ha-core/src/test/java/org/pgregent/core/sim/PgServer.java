@@ -260,8 +260,7 @@ final class PgServer {
         }
         promoting = true;
         // A standby that is far behind replays all WAL first, which may take minutes and cannot be interrupted. In some
-        // cases
-        // replay hangs.
+        // cases replay hangs.
         boolean slowly = slowPromoteUntil > scheduler.now();
         standsStill = hangs || slowly && cluster.chance().nextInt(3) == 0;
         long slow = Math.max(backlogNanos, slowly ? cluster.chance().nextLong(120_000 * MILLI) : 0);

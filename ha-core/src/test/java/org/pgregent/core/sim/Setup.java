@@ -94,8 +94,7 @@ record Setup(
             faults.add(Fault.HAND_OVER);
         }
         // Both faults are rare. They never come together: after the store has lost its data, no node can know that a
-        // lease with a
-        // longer ttl was valid.
+        // lease with a longer ttl was valid.
         int rare = new SplittableRandom(seed * 37 + 11).nextInt(8);
         Fault drawnBeside = rare == 0 ? Fault.STORE_WIPED : Fault.TTL_CHANGED;
         if (rare < 2 && allowed.contains(drawnBeside) && !quiet && !orderly) {

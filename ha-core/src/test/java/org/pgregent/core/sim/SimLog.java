@@ -89,8 +89,7 @@ public final class SimLog implements SLF4JServiceProvider {
                 Level level, Marker marker, String pattern, Object[] arguments, Throwable thrown) {
             String message = MessageFormatter.basicArrayFormat(pattern, arguments);
             // A marker is a word before the message. "configuration" marks what an operator has to correct, not an
-            // error of the
-            // agent.
+            // error of the agent.
             if (message.startsWith("configuration ")) {
                 return;
             }

@@ -40,8 +40,7 @@ final class Strikes {
                 && node.guard().isSound()
                 && chance.nextInt(4) == 0) {
             // The cluster is registered and the leader key not yet taken, so only the guard knows until when this
-            // primary may
-            // write.
+            // primary may write.
             cluster.trace().add(node.name(), "at: " + call);
             faults.crash(node);
         }

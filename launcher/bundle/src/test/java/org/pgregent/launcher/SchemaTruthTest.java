@@ -203,8 +203,8 @@ class SchemaTruthTest {
         List<Object> least = read(LEAST);
         List<String> busy = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.NONE).toList()) {
-            // A node with such a key refuses to create a cluster,
-            // so the key has an effect although it changes no record.
+            // A node with such a key refuses to create a cluster, so the key has an effect although it changes no
+            // record.
             boolean hinders = key.path().startsWith("bootstrap.post_");
             if (!hinders && !read(with(key, sample(key))).equals(least)) {
                 busy.add(key.path());

@@ -42,8 +42,8 @@ public final class LocalSql {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
         }
-        // A blocked read does not hear an interrupt,
-        // so it happens on another thread, and the waiting thread cuts the connection.
+        // A blocked read does not hear an interrupt, so it happens on another thread, and the waiting thread cuts the
+        // connection.
         AtomicReference<Connection> open = new AtomicReference<>();
         FutureTask<T> task = new FutureTask<>(() -> {
             try (Connection connection = connections.local("Patroni", limit)) {

@@ -44,9 +44,9 @@ public final class CrashRecovery {
             return;
         }
         if (Files.exists(dataDir.resolve("backup_label"))) {
-            // A copy or a rewound folder: what it lacks to be consistent is in the WAL of
-            // where it came from, so it can only go on as a standby. (Before PostgreSQL
-            // 15 it may also be a primary that crashed in an exclusive backup.)
+            // A copy or a rewound folder: what it lacks to be consistent is in the WAL of where it came from, so it can
+            // only go on as a standby. (Before PostgreSQL 15 it may also be a primary that crashed in an exclusive
+            // backup.)
             LOG.info("no single-user recovery of {}, it has a backup_label: it goes on as a standby", dataDir);
             signal(true);
             return;

@@ -154,8 +154,8 @@ public final class NewCluster {
             throw new PostgresException(
                     "cannot prepare the recovery of " + config.dataDir() + ": " + DataFolder.reason(e), e);
         }
-        // Then no client can connect before the end of recovery,
-        // and parameters that the backup's primary had larger do not stop it.
+        // Then no client can connect before the end of recovery, and parameters that the backup's primary had larger do
+        // not stop it.
         if (keep || "promote".equals(recovery.get("recovery_target_action"))) {
             recovery.put("hot_standby", "off");
         }

@@ -140,8 +140,8 @@ public final class TimelineCheck {
     }
 
     private static boolean inRecovery(Statement statement) throws SQLException {
-        // A connection of the replication protocol takes no SELECT, but it takes SHOW;
-        // in recovery every transaction only reads.
+        // A connection of the replication protocol takes no SELECT, but it takes SHOW; in recovery every transaction
+        // only reads.
         try (ResultSet row = statement.executeQuery("SHOW transaction_read_only")) {
             row.next();
             return "on".equals(row.getString(1));

@@ -83,8 +83,8 @@ final class PrivateKeys {
         PBEKeySpec spec = new PBEKeySpec(password.toCharArray());
         try {
             EncryptedPrivateKeyInfo info = new EncryptedPrivateKeyInfo(der);
-            // For PBES2 the algorithm's own name says nothing;
-            // its parameters print as the name that the JDK knows it by.
+            // For PBES2 the algorithm's own name says nothing; its parameters print as the name that the JDK knows it
+            // by.
             String algorithm =
                     info.getAlgName().equals("PBES2") || info.getAlgName().startsWith("1.2.840.113549.1.5.13")
                             ? info.getAlgParameters().toString()

@@ -206,8 +206,8 @@ class TableServerFaultsIT {
         try (Dcs dcs = connect()) {
             assertThatThrownBy(() -> {
                         while (true) {
-                            // A session that was opened before the server reloaded
-                            // its configuration still has the old setting.
+                            // A session that was opened before the server reloaded its configuration still has the old
+                            // setting.
                             readAnew();
                         }
                     })

@@ -151,8 +151,8 @@ class LostKeysIT {
                 .get(PREFIX + "config")
                 .orElseThrow()
                 .text();
-        // The other nodes wait for one loop_wait and 2 s;
-        // a slow machine needs more than with the loop_wait of the other cases.
+        // The other nodes wait for one loop_wait and 2 s; a slow machine needs more than with the loop_wait of the
+        // other cases.
         String slower = config.replaceFirst("\"loop_wait\": ?1,", "\"loop_wait\":10,");
         assertThat(slower).isNotEqualTo(config);
         put(store, "config", slower.replaceFirst("\\{", "{\"pause\":true,"));

@@ -44,8 +44,8 @@ class AbortTest {
     /** Runs the command as its own process and sends it SIGINT, as Ctrl-C does. */
     @Test
     void ctrlCAborts(@TempDir Path home) throws Exception {
-        // A shell that starts the tests in the background makes them ignore SIGINT,
-        // and their child processes inherit that.
+        // A shell that starts the tests in the background makes them ignore SIGINT, and their child processes inherit
+        // that.
         ProcessBuilder builder = new ProcessBuilder(List.of(
                 "env",
                 "--default-signal=INT",
