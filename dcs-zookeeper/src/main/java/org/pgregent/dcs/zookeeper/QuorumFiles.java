@@ -15,6 +15,8 @@ import java.util.Properties;
 import java.util.stream.Stream;
 import org.apache.zookeeper.server.persistence.Util;
 import org.apache.zookeeper.server.quorum.QuorumPeer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The files of a server that say who belongs to the quorum. ZooKeeper writes a new one with each list it has agreed on, named
@@ -22,6 +24,8 @@ import org.apache.zookeeper.server.quorum.QuorumPeer;
  * is told to. Here that is always the highest.
  */
 final class QuorumFiles {
+
+    private static final Logger LOG = LoggerFactory.getLogger(QuorumFiles.class);
 
     private static final String STATIC = "quorum.properties";
     private static final String DYNAMIC = STATIC + ".dynamic";
@@ -54,7 +58,7 @@ final class QuorumFiles {
     }
 
     /**
-     * Deletes what can keep an empty server out for ever: an epoch higher than the leader's, or a copy of the leader's data that was not
+     * Removes what can keep an empty server out for ever: an epoch higher than the leader's, or a copy of the leader's data that was not
      * finished. The server has acknowledged nothing of that.
      */
     void forgetVainAttempts() throws IOException {
@@ -64,12 +68,21 @@ final class QuorumFiles {
         }
         Files.deleteIfExists(versions.resolve(QuorumPeer.ACCEPTED_EPOCH_FILENAME));
         try (Stream<Path> all = Files.list(versions)) {
-            for (Path copy : all.filter(
-                            file -> Util.getZxidFromName(file.getFileName().toString(), "snapshot") >>> 32 > 0)
-                    .toList()) {
-                Files.delete(copy);
+            for (Path copy : all.filter(QuorumFiles::isOfAnEpoch).toList()) {
+                // It may also be a snapshot that an operator has put there.
+                Path aside = folder.resolve("unused-" + copy.getFileName());
+                Files.move(copy, aside, StandardCopyOption.REPLACE_EXISTING);
+                LOG.warn(
+                        "{} does not fit the epoch files beside it, and was moved to {}. To restore a server, copy its whole folder",
+                        copy,
+                        aside);
             }
         }
+    }
+
+    private static boolean isOfAnEpoch(Path file) {
+        return Stream.of("snapshot", "log")
+                .anyMatch(kind -> Util.getZxidFromName(file.getFileName().toString(), kind) >> 32 > 0);
     }
 
     /** By this file a person lets a server vote that has no data. */

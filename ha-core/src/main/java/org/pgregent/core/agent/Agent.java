@@ -237,7 +237,8 @@ public final class Agent implements AutoCloseable {
             WriteRight adopted = ports.deadman().observe().writeRight(SafeTimes.of(settings.ttl()));
             left = adopted.exists() ? adopted.leftAt(now) : settings.retryTimeout();
         } else if (!leads || (left.isZero() && !lastSeenWritable)) {
-            return settings.retryTimeout();
+            // If the guard is not disarmed before its deadline, a hardware watchdog resets the machine.
+            return guard.isAboutToEnd(now, SafeTimes.of(settings.ttl())) ? LEAST_PASS : settings.retryTimeout();
         }
         Duration hurried = left.compareTo(LEAST_PASS) > 0 ? left : LEAST_PASS;
         return hurried.compareTo(settings.retryTimeout()) < 0 ? hurried : settings.retryTimeout();

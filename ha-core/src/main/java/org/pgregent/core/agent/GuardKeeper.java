@@ -2,6 +2,7 @@ package org.pgregent.core.agent;
 
 import java.time.Duration;
 import org.pgregent.core.model.GuardView;
+import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Deadman;
 import org.slf4j.Logger;
@@ -30,6 +31,10 @@ final class GuardKeeper {
 
     boolean isArmed() {
         return deadman.observe().isArmed();
+    }
+
+    boolean isAboutToEnd(long nanos, SafeTimes times) {
+        return acknowledged.isNear(times.stopMargin(), nanos) && !acknowledged.isNear(Duration.ZERO, nanos);
     }
 
     boolean restart(boolean leads) {

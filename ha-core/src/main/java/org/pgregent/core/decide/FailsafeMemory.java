@@ -9,6 +9,7 @@ import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WriteRight;
 
 /**
@@ -16,12 +17,13 @@ import org.pgregent.core.model.WriteRight;
  *
  * @param ledOn the lease on which this primary last had the leader key
  * @param outage present from the first failed call to the store until the leader key hangs on a renewed lease again
- * @param patroniLed the last leader seen was run by Patroni, which leaves the failsafe key behind when the mode is switched off
+ * @param patronisKey the version of the failsafe key under the last leader, if that was run by Patroni, which leaves the key behind when the mode is switched off
  */
-public record FailsafeMemory(FailsafeKeyMemory key, LeaseView ledOn, Optional<Outage> outage, boolean patroniLed) {
+public record FailsafeMemory(
+        FailsafeKeyMemory key, LeaseView ledOn, Optional<Outage> outage, Optional<String> patronisKey) {
 
     public static final FailsafeMemory NONE =
-            new FailsafeMemory(FailsafeKeyMemory.NONE, LeaseView.NONE, Optional.empty(), false);
+            new FailsafeMemory(FailsafeKeyMemory.NONE, LeaseView.NONE, Optional.empty(), Optional.empty());
 
     /**
      * @param askedNanos when the last round began
@@ -39,8 +41,10 @@ public record FailsafeMemory(FailsafeKeyMemory key, LeaseView ledOn, Optional<Ou
     }
 
     FailsafeMemory updated(Situation s) {
-        boolean patroni =
-                s.cluster().leaderMember().map(m -> !m.isOfThisProgram()).orElse(patroniLed);
+        Optional<String> patroni = s.cluster()
+                .leaderMember()
+                .map(m -> versionOfKey(s.cluster()).filter(version -> !m.isOfThisProgram()))
+                .orElse(patronisKey);
         // The right does not outlive a restart of PostgreSQL: a member that saw it down is no longer bound.
         boolean starts =
                 s.node().runningTask().map(t -> t.kind().makesWritable()).orElse(false);
@@ -100,7 +104,11 @@ public record FailsafeMemory(FailsafeKeyMemory key, LeaseView ledOn, Optional<Ou
      * that is cut off from the store does not hear that the mode is off.
      */
     public boolean bars(NodeName name, ClusterView cluster, Settings settings) {
-        return !cluster.failsafeAdmits(name) && (settings.failsafeMode() || !patroniLed);
+        return !cluster.failsafeAdmits(name) && (settings.failsafeMode() || !patronisKey.equals(versionOfKey(cluster)));
+    }
+
+    private static Optional<String> versionOfKey(ClusterView cluster) {
+        return cluster.failsafe().map(Versioned::version);
     }
 
     /** A ZooKeeper client gives up its session in an outage, and the servers may come back with that session and its leader key. */
@@ -116,10 +124,10 @@ public record FailsafeMemory(FailsafeKeyMemory key, LeaseView ledOn, Optional<Ou
                 Phase.ASKING,
                 outage.map(Outage::missing).orElse(List.of()),
                 right());
-        return new FailsafeMemory(key, ledOn, Optional.of(next), patroniLed);
+        return new FailsafeMemory(key, ledOn, Optional.of(next), patronisKey);
     }
 
     public FailsafeMemory with(FailsafeKeyMemory next) {
-        return new FailsafeMemory(next, ledOn, outage, patroniLed);
+        return new FailsafeMemory(next, ledOn, outage, patronisKey);
     }
 }

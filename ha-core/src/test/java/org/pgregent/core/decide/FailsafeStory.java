@@ -23,7 +23,7 @@ import org.pgregent.core.model.WriteRight;
  * key=n1,n2 tried=n3 unsettled   (the key; a member in a write without an answer; this primary has not written the key yet)
  * outage=20 right=10             (since when; the time left before D - B by the last round)
  * answers=n2 binds=20            (a round that began a second ago has ended: who accepted, and for how long)
- * accepted=n2 patroni            (this node is bound to n2; the last leader was run by Patroni)
+ * accepted=n2 patroni=v-old            (this node is bound to n2; the version of the key under a Patroni leader)
  * </pre>
  */
 record FailsafeStory(Map<String, String> words) {
@@ -67,7 +67,7 @@ record FailsafeStory(Map<String, String> words) {
                 new LeaseView(Optional.of("lease-9"), Optional.of(TIMES), Optional.of(0L), false, Optional.empty()),
                 nanos("outage")
                         .map(since -> new FailsafeMemory.Outage(Scenario.NOW - since, ASKED, phase, List.of(), right)),
-                words.containsKey("patroni"));
+                get("patroni"));
     }
 
     private FailsafeMap map(String word) {

@@ -9,6 +9,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.Agent;
+import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.OrderBoard.Answer;
 import org.pgregent.core.agent.StatusBoard.Pass;
 import org.pgregent.core.model.Lsn;
@@ -21,12 +22,14 @@ import org.pgregent.core.port.Clock;
 public final class AgentDesk implements NodeDesk {
 
     private final Agent agent;
+    private final String member;
     private final Clock clock;
     private final Runnable reload;
 
     /** @param reload reads the configuration again; called on a thread of its own, for it may change the server that answers */
-    public AgentDesk(Agent agent, Clock clock, Runnable reload) {
+    public AgentDesk(Agent agent, LocalNode local, Clock clock, Runnable reload) {
         this.agent = agent;
+        this.member = FailsafeApi.member(local.scope(), local.name().value());
         this.clock = clock;
         this.reload = reload;
     }
@@ -76,6 +79,11 @@ public final class AgentDesk implements NodeDesk {
     @Override
     public Acceptances.Answer accept(NodeName primary, Map<String, Lsn> slots) {
         return agent.acceptances().accept(primary, slots);
+    }
+
+    @Override
+    public String member() {
+        return member;
     }
 
     @Override

@@ -1,5 +1,7 @@
 package org.pgregent.launcher.rest;
 
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.TreeMap;
 import org.pgregent.core.agent.Acceptances;
@@ -15,7 +17,14 @@ final class FailsafeApi {
     /** Our own header: for how many seconds the member that answers is bound. */
     static final String BINDS = "Regent-Ttl";
 
+    /** Our own header: the member that answers. An address may have been copied, or given to another machine. */
+    static final String MEMBER = "Regent-Member";
+
     private FailsafeApi() {}
+
+    static String member(String scope, String name) {
+        return URLEncoder.encode(scope + "/" + name, StandardCharsets.UTF_8);
+    }
 
     /** The addresses in the request are not used: a replica would send its replication password there. */
     static Reply answer(NodeDesk desk, Map<String, Object> body) {
@@ -32,6 +41,8 @@ final class FailsafeApi {
                         .with(Map.of(
                                 "lsn",
                                 Long.toString(desk.position().bytes()),
+                                MEMBER,
+                                desk.member(),
                                 BINDS,
                                 Long.toString(answer.binds().toSeconds())));
             case MODE_OFF -> modeOff();

@@ -5,6 +5,7 @@ import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -25,6 +26,7 @@ public final class HttpFailsafe implements Failsafe {
     private static final Logger LOG = LoggerFactory.getLogger(HttpFailsafe.class);
 
     private final HttpPeers peers;
+    private final String scope;
     private final Path file;
     private final Map<NodeName, Duration> former;
     private volatile Optional<String> credentials;
@@ -33,9 +35,10 @@ public final class HttpFailsafe implements Failsafe {
      * @param credentials {@code user:password} for the members
      * @throws IOException if the file is there and cannot be read: this node may be bound
      */
-    public HttpFailsafe(HttpPeers peers, Optional<String> credentials, Path file) throws IOException {
+    public HttpFailsafe(HttpPeers peers, String scope, Optional<String> credentials, Path file) throws IOException {
         this.peers = peers;
         this.credentials = credentials;
+        this.scope = scope;
         this.file = file;
         this.former = Files.exists(file) ? read(file) : Map.of();
     }
@@ -79,10 +82,29 @@ public final class HttpFailsafe implements Failsafe {
         String body = body(call);
         Map<String, Duration> accepted = new ConcurrentHashMap<>();
         CompletableFuture<?>[] answers = members.apiUrls().entrySet().stream()
+                .filter(m -> hasItsOwnAddress(m.getKey(), m.getValue(), members))
                 .map(m -> askOne(m.getKey(), m.getValue(), body, timeout)
                         .thenAccept(binds -> binds.ifPresent(time -> accepted.put(m.getKey(), time))))
                 .toArray(CompletableFuture<?>[]::new);
         CompletableFuture.allOf(answers).thenRun(() -> done.accept(Map.copyOf(accepted)));
+    }
+
+    /** Patroni does not say who answers, so one member could accept for two. */
+    private static boolean hasItsOwnAddress(String name, String apiUrl, FailsafeMap members) {
+        boolean own = Collections.frequency(members.apiUrls().values(), apiUrl) == 1;
+        if (!own) {
+            LOG.warn("failsafe mode: {} shares {} with another member; correct restapi.connect_address", name, apiUrl);
+        }
+        return own;
+    }
+
+    private boolean isFrom(String name, HttpResponse<String> response) {
+        Optional<String> other = response.headers()
+                .firstValue(FailsafeApi.MEMBER)
+                .filter(member -> !member.equals(FailsafeApi.member(scope, name)));
+        other.ifPresent(member ->
+                LOG.warn("failsafe mode: {} answers at the address of {}; that does not count", member, name));
+        return other.isEmpty();
     }
 
     /** Never fails. */
@@ -92,7 +114,7 @@ public final class HttpFailsafe implements Failsafe {
                 .exceptionallyCompose(first -> peers.post(url, body, credentials, timeout))
                 .thenApply(response -> {
                     LOG.info("Got response from {} {}: {}", name, apiUrl, response.body());
-                    return binds(response);
+                    return isFrom(name, response) ? binds(response) : Optional.<Duration>empty();
                 })
                 .exceptionally(failure -> {
                     LOG.warn("Request failed to {}: POST {} ({})", name, url, HttpPeers.reason(failure));

@@ -34,5 +34,8 @@ interface NodeDesk {
     /** The end of this node's WAL as the agent last saw it; zero if unknown. */
     Lsn position();
 
+    /** Scope and name, as {@link FailsafeApi#member} writes them. */
+    String member();
+
     Instant wall();
 }

@@ -116,9 +116,10 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    HttpFailsafe failsafe(HttpPeers peers) throws IOException {
+    HttpFailsafe failsafe(HttpPeers peers, LocalNode local) throws IOException {
         return new HttpFailsafe(
                 peers,
+                local.scope(),
                 config.rest().outgoingLogin(),
                 config.own().privateFolder("launcher").resolve("failsafe"));
     }
@@ -249,7 +250,7 @@ final class Wiring extends AbstractModule {
                 clock,
                 HandoverApi.over(desk, local.shortestTtl()),
                 new ConfigApi(dcs, layout, local.shortestTtl(), waker),
-                OperationsApi.over(new AgentDesk(agent, clock, reload)),
+                OperationsApi.over(new AgentDesk(agent, local, clock, reload)),
                 meters,
                 config.rest());
     }

@@ -137,6 +137,11 @@ final class FakeNode implements NodeDesk {
     }
 
     @Override
+    public String member() {
+        return FailsafeApi.member("main", "n1");
+    }
+
+    @Override
     public Lsn position() {
         return Lsn.ZERO;
     }
