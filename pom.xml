@@ -59,6 +59,8 @@
     <nullaway.version>0.12.12</nullaway.version>
     <palantir-java-format.version>2.80.0</palantir-java-format.version>
     <testcontainers.version>2.0.5</testcontainers.version>
+    <!-- Most unit tests end before the optimising compiler would pay off. -->
+    <test.jvm>-XX:TieredStopAtLevel=1</test.jvm>
   </properties>
 
   <dependencyManagement>
@@ -400,7 +402,7 @@
           <artifactId>maven-surefire-plugin</artifactId>
           <version>3.5.5</version>
           <configuration>
-            <argLine>-Xmx768m</argLine>
+            <argLine>-Xmx768m -XX:+UseSerialGC ${test.jvm}</argLine>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

@@ -12,6 +12,11 @@
   <name>pgregent :: ha-core</name>
   <description>Decides what one node of the cluster does next, and does it through ports</description>
 
+  <properties>
+    <!-- The simulator runs for minutes, and makes many short-lived objects. -->
+    <test.jvm>-Xmn256m</test.jvm>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>

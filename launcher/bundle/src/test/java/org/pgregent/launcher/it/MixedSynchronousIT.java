@@ -13,10 +13,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** A cluster in a synchronous mode moves from Patroni to this agent and back, with writes running. */
+/** A cluster in a synchronous mode moves from Patroni to this agent and back, with writes running; once with failsafe mode. */
 @Tag("long")
 @Timeout(1100)
 class MixedSynchronousIT {
@@ -27,12 +27,15 @@ class MixedSynchronousIT {
     Path folder;
 
     @ParameterizedTest
-    @ValueSource(strings = {"on", "strict", "quorum"})
-    void eachKindTakesOverFromTheOther(String mode) throws Exception {
+    @CsvSource({"on, false", "strict, false", "quorum, false", "on, true"})
+    void eachKindTakesOverFromTheOther(String mode, boolean failsafe) throws Exception {
         boolean quorum = mode.equals("quorum");
         try (ExternalStore store = new EtcdClusterIT().open(folder);
                 ClusterHarness harness = inMode(
-                                ClusterHarness.create("mixed-" + mode, quorum ? 3 : 2, MixedClusterIT.TIMERS), mode)
+                                ClusterHarness.create(
+                                        "mixed-" + mode + "-" + failsafe, quorum ? 3 : 2, MixedClusterIT.TIMERS),
+                                mode)
+                        .withDynamic("failsafe_mode", failsafe)
                         .withStore(store.section(), store.settings())) {
             try {
                 thereAndBack(

@@ -7,6 +7,7 @@ import static org.pgregent.launcher.it.SyncSteps.assertNoRowIsLost;
 import static org.pgregent.launcher.it.SyncSteps.awaitVoters;
 import static org.pgregent.launcher.it.SyncSteps.patch;
 
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
@@ -34,6 +36,7 @@ class SynchronousIT {
                 .started()) {
             harness.startWriters();
             DemoNode leader = harness.leader();
+            failsafeModeIsAsCaptured(harness, leader);
             patch(harness, "{\"synchronous_mode\": true}");
             DemoNode first = awaitVoters(harness, "/sync", 1).get(0);
             DemoNode second = harness.nodesBut(leader).stream()
@@ -71,21 +74,51 @@ class SynchronousIT {
                     "{\"synchronous_mode\": false, \"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
             harness.await(
                     "the user's own names", () -> harness.answer(first, NAMES).equals("*"));
-            assertThat(key(harness)).isEmpty();
+            assertThat(key(harness, "sync")).isEmpty();
         }
     }
 
-    private static Optional<String> key(ClusterHarness harness) throws Exception {
+    private static Optional<String> key(ClusterHarness harness, String name) throws IOException {
         try (Dcs store = harness.store()) {
             return store.readAll("/service/demo", ClusterHarness.PATIENCE)
-                    .get("/service/demo/sync")
+                    .get("/service/demo/" + name)
                     .map(DcsSnapshot.Entry::text);
+        } catch (DcsException e) {
+            throw new IOException(e);
         }
+    }
+
+    /** The mode stays on for the rest of the test. */
+    private static void failsafeModeIsAsCaptured(ClusterHarness harness, DemoNode leader) throws Exception {
+        patch(harness, "{\"failsafe_mode\": true, \"slots\": {\"perm\": {\"type\": \"physical\"}}}");
+        harness.await(
+                "the key and the slot",
+                () -> key(harness, "failsafe").isPresent()
+                        && key(harness, "status").orElseThrow().contains("perm"));
+        String slots = key(harness, "status").orElseThrow().replaceAll(".*\"slots\":\\{|}.*|:\\d+|\"", "");
+        String members = key(harness, "failsafe").orElseThrow().replaceAll("^\\{|}$", "");
+        isAsCaptured(
+                harness,
+                "06-failsafe",
+                Stream.concat(Stream.of(leader), harness.nodesBut(leader).stream())
+                        .toList(),
+                Stream.concat(
+                        Stream.of(slots.split(",")).map("slot "::concat),
+                        Stream.of(members.split(",")).map("failsafe "::concat)));
+    }
+
+    private static void isAsCaptured(ClusterHarness harness, String situation, List<DemoNode> nodes) throws Exception {
+        isAsCaptured(
+                harness,
+                situation,
+                nodes,
+                Stream.of("sync " + key(harness, "sync").orElseThrow()));
     }
 
     /** @param nodes in the parts that n0, n1 and n2 had under Patroni */
-    private static void isAsCaptured(ClusterHarness harness, String situation, List<DemoNode> nodes) throws Exception {
-        List<String> facts = new ArrayList<>(List.of("sync " + key(harness).orElseThrow()));
+    private static void isAsCaptured(
+            ClusterHarness harness, String situation, List<DemoNode> nodes, Stream<String> inStore) throws Exception {
+        List<String> facts = new ArrayList<>(inStore.toList());
         for (DemoNode node : nodes) {
             harness.await(node.name() + " has caught up", () -> !harness.document(node, "/patroni")
                     .containsKey("regent_abstains"));
