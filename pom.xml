@@ -23,6 +23,7 @@
     <module>pg-adapter</module>
     <module>dcs-etcd</module>
     <module>dcs-consul</module>
+    <module>dcs-kubernetes</module>
     <module>dcs-zookeeper</module>
     <module>launcher/agent</module>
     <module>launcher/ctl</module>
@@ -89,6 +90,12 @@
       <dependency>
         <groupId>org.pgregent</groupId>
         <artifactId>dcs-consul</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>dcs-kubernetes</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>

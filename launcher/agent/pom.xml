@@ -145,6 +145,9 @@
                     <exclude>org.pgregent:dcs-consul:*:*:compile</exclude>
                     <exclude>org.pgregent:dcs-consul:*:*:provided</exclude>
                     <exclude>org.pgregent:dcs-consul:*:*:runtime</exclude>
+                    <exclude>org.pgregent:dcs-kubernetes:*:*:compile</exclude>
+                    <exclude>org.pgregent:dcs-kubernetes:*:*:provided</exclude>
+                    <exclude>org.pgregent:dcs-kubernetes:*:*:runtime</exclude>
                     <exclude>org.pgregent:dcs-etcd:*:*:compile</exclude>
                     <exclude>org.pgregent:dcs-etcd:*:*:provided</exclude>
                     <exclude>org.pgregent:dcs-etcd:*:*:runtime</exclude>

@@ -81,6 +81,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>dcs-kubernetes</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>dcs-etcd</artifactId>
         <version>${project.version}</version>
       </dependency>

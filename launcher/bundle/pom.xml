@@ -71,6 +71,11 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>dcs-kubernetes</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>dcs-etcd</artifactId>
       <scope>runtime</scope>
     </dependency>
@@ -98,6 +103,12 @@
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>dcs-consul</artifactId>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>dcs-kubernetes</artifactId>
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>

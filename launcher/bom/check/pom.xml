@@ -22,6 +22,10 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>dcs-kubernetes</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>dcs-etcd</artifactId>
     </dependency>
     <dependency>

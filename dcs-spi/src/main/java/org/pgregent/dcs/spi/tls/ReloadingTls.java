@@ -38,6 +38,7 @@ public final class ReloadingTls {
             new ReloadingTrustManager(() -> current().trust());
     private Map<Path, Stamp> seen;
     private Loaded loaded;
+    private volatile boolean reloads = true;
 
     private ReloadingTls(TlsFiles files) throws IOException, GeneralSecurityException {
         this.files = files;
@@ -55,6 +56,13 @@ public final class ReloadingTls {
         }
     }
 
+    /** For files that are deleted after this call. */
+    public static SSLContext readOnce(TlsFiles files) throws IOException {
+        ReloadingTls tls = of(files);
+        tls.reloads = false;
+        return tls.context();
+    }
+
     /** For clients and servers; the same one over all changes of the files. */
     public SSLContext context() {
         return context;
@@ -70,7 +78,7 @@ public final class ReloadingTls {
 
     private synchronized Loaded current() {
         Map<Path, Stamp> now = stamps();
-        if (!now.equals(seen)) {
+        if (reloads && !now.equals(seen)) {
             seen = now;
             try {
                 loaded = load();

@@ -1,0 +1,97 @@
+package org.pgregent.dcs.kubernetes;
+
+import com.fasterxml.jackson.dataformat.yaml.YAMLMapper;
+
+/** Where the API server is and how to log in: as the pod's service account, or by a kubeconfig file. */
+record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
+
+    static final Path SERVICE_ACCOUNT = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
+
+    /** Asked for each request, because the kubelet replaces a token file about once an hour. */
+    interface Token {
+        /** Empty if there is none. */
+        String read() throws IOException;
+    }
+
+    static ApiAccess find(KubernetesSettings settings, Map<String, String> environment, Path serviceAccount) throws DcsRefusedException {
+        String host = environment.getOrDefault("KUBERNETES_SERVICE_HOST", "");
+        Path token = serviceAccount.resolve("token");
+        try {
+            if (settings.kubeconfig().isEmpty() && !host.isEmpty() && Files.exists(token)) {
+                Path authority = settings.cacert().orElse(serviceAccount.resolve("ca.crt"));
+                TlsFiles files = new TlsFiles(Optional.of(authority), Optional.empty(), Optional.empty(), Optional.empty(), true);
+                return new ApiAccess(https(host, environment.getOrDefault("KUBERNETES_SERVICE_PORT", "443")),
+                        ReloadingTls.of(files).context(), () -> Files.readString(token), true);
+            }
+            String home = environment.getOrDefault("HOME", System.getProperty("user.home"));
+            String named = environment.getOrDefault("KUBECONFIG", "").split(":", -1)[0];
+            return ofKubeconfig(settings.kubeconfig().orElse(Path.of(named.isEmpty() ? home + "/.kube/config" : named)), settings);
+        } catch (IOException | IllegalArgumentException e) {
+            throw new DcsRefusedException("kubernetes: no access to the API server: " + e.getMessage()
+                    + "; in a pod set automountServiceAccountToken: true, elsewhere name a usable file in KUBECONFIG or kubernetes.kubeconfig", e);
+        }
+    }
+
+    static URI https(String host, String port) {
+        return URI.create("https://" + (host.contains(":") ? "[" + host + "]" : host) + ":" + port);
+    }
+
+    private static ApiAccess ofKubeconfig(Path file, KubernetesSettings settings) throws IOException {
+        JsonNode all;
+        try {
+            all = new YAMLMapper().readTree(file.toFile());
+        } catch (JsonProcessingException quotesTheFileWithItsSecrets) {
+            throw new IOException(file + " is no YAML");
+        }
+        JsonNode context = named(file, all, "context", settings.context().orElse(all.path("current-context").asText()));
+        JsonNode cluster = named(file, all, "cluster", context.path("cluster").asText());
+        JsonNode user = context.path("user").asText().isEmpty() ? context.path("user") : named(file, all, "user", context.path("user").asText());
+        if (user.hasNonNull("exec") || user.hasNonNull("auth-provider")) {
+            throw new IOException("the user in " + file + " logs in by a plug-in, and only tokens and certificates are supported");
+        }
+        URI server = URI.create(cluster.path("server").asText().replaceAll("/+$", ""));
+        if (server.getHost() == null || !String.valueOf(server.getScheme()).matches("https?")) {
+            throw new IOException("the server in " + file + " is not of the form https://host:port");
+        }
+        Token token = user.hasNonNull("tokenFile")
+                ? () -> Files.readString(file.resolveSibling(user.path("tokenFile").asText()))
+                : () -> user.path("token").asText("");
+        return new ApiAccess(server, tls(file, cluster, user), token, false);
+    }
+
+    private static JsonNode named(Path file, JsonNode all, String kind, String name) throws IOException {
+        for (JsonNode each : all.path(kind + "s")) {
+            if (each.path("name").asText().equals(name)) {
+                return each.path(kind);
+            }
+        }
+        throw new IOException(file + " has no " + kind + " '" + name + "'");
+    }
+
+    private static SSLContext tls(Path file, JsonNode cluster, JsonNode user) throws IOException {
+        List<Path> temporary = new ArrayList<>();
+        try {
+            TlsFiles files = new TlsFiles(
+                    pem(file, cluster, "certificate-authority", temporary),
+                    pem(file, user, "client-certificate", temporary),
+                    pem(file, user, "client-key", temporary),
+                    Optional.empty(),
+                    !cluster.path("insecure-skip-tls-verify").asBoolean());
+            return temporary.isEmpty() ? ReloadingTls.of(files).context() : ReloadingTls.readOnce(files);
+        } finally {
+            for (Path each : temporary) {
+                Files.delete(each);
+            }
+        }
+    }
+
+    /** Data within the kubeconfig go to a temporary file, which only this user can read. */
+    private static Optional<Path> pem(Path file, JsonNode section, String key, List<Path> temporary) throws IOException {
+        if (section.hasNonNull(key + "-data")) {
+            Path copy = Files.createTempFile(key, ".pem");
+            temporary.add(copy);
+            return Optional.of(Files.write(copy, Base64.getMimeDecoder().decode(section.path(key + "-data").asText())));
+        }
+        return section.hasNonNull(key) ? Optional.of(file.resolveSibling(section.path(key).asText())) : Optional.empty();
+    }
+}

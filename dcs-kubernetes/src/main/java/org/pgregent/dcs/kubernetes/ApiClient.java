@@ -1,0 +1,257 @@
+package org.pgregent.dcs.kubernetes;
+
+import java.net.ConnectException;
+import java.net.URLEncoder;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.util.concurrent.Flow;
+import javax.net.ssl.SSLHandshakeException;
+
+/** The only class that knows how requests reach the API server. May be used from any thread. */
+final class ApiClient {
+
+    static final ObjectMapper JSON = new ObjectMapper();
+
+    private static final Logger LOG = LoggerFactory.getLogger(ApiClient.class);
+    private static final String STORE = "Kubernetes";
+    private static final long SECOND = TimeUnit.SECONDS.toNanos(1);
+
+    /** An API server that has just started answers 401 or 403 until it has read its accounts and roles. */
+    private static final Set<Integer> PASSING = Set.of(401, 403, 429);
+
+    /** @param unsure an earlier try got no clear answer and may have had its effect */
+    private record Answer(int status, String body, boolean unsure) {
+
+        boolean isOk() { return status / 100 == 2; }
+
+        @Override
+        public String toString() {
+            return status + " " + parse(body).path("message").asText(body.substring(0, Math.min(200, body.length())).strip());
+        }
+    }
+
+    private final ApiAccess access;
+    private final KubernetesSettings settings;
+    private final String base;
+    private final AtomicInteger turn = new AtomicInteger();
+    private volatile List<URI> servers;
+    private volatile HttpClient client;
+    private volatile boolean bypassing;
+    private volatile boolean closed;
+
+    ApiClient(ApiAccess access, KubernetesSettings settings) {
+        this.access = access;
+        this.settings = settings;
+        this.base = "/api/v1/namespaces/" + settings.namespace() + "/";
+        this.servers = List.of(access.server());
+        this.bypassing = settings.bypassApiService();
+        this.client = newClient();
+    }
+
+    /** Not HTTP/2: there all requests share one connection, and the JDK keeps using it when it has gone silent. */
+    private HttpClient newClient() {
+        return HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).sslContext(access.tls()).build();
+    }
+
+    /** Returns a missing node if the text is no JSON. */
+    static JsonNode parse(String text) {
+        try {
+            return JSON.readTree(text);
+        } catch (JsonProcessingException noJson) {
+            return JSON.missingNode();
+        }
+    }
+
+    ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException {
+        long asked = System.nanoTime();
+        Answer answer = send("GET", path(name), "", deadline);
+        return answer.status() == 404 ? ApiObject.absent(name, asked) : new ApiObject(name, content(answer, name, false), asked);
+    }
+
+    /** Names no resourceVersion, so that the server does not answer with an older state. */
+    List<ApiObject> list(ObjectName.Resource resource, Map<String, String> labels, DcsDeadline deadline) throws DcsException {
+        long asked = System.nanoTime();
+        List<ApiObject> found = new ArrayList<>();
+        content(send("GET", path(resource, labels), "", deadline), resource.path(), false).path("items").forEach(item -> found.add(ApiObject.of(resource, item, asked)));
+        return found;
+    }
+
+    /** Empty if the object has changed since it was read; nothing was written then. */
+    Optional<ApiObject> write(Edit edit, DcsDeadline deadline) throws DcsException {
+        long asked = System.nanoTime();
+        ObjectName name = edit.before().name();
+        boolean exists = edit.before().exists();
+        Answer answer = send(exists ? "PATCH" : "POST", exists ? path(name) : base + name.resource().path(), edit.body().toString(), deadline);
+        if (!answer.unsure() && (answer.status() == 409 || exists && answer.status() == 404)) {
+            return Optional.empty();
+        }
+        return Optional.of(new ApiObject(name, content(answer, name, answer.unsure() || answer.isOk()), asked));
+    }
+
+    /** One try, for an object that may exist already, or that this account may have no right to create. */
+    void offer(Edit edit, DcsDeadline deadline) throws DcsException {
+        ObjectName name = edit.before().name();
+        int status = once("POST", base + name.resource().path(), edit.body().toString(), deadline).status();
+        LOG.debug("creating {}: {}", name, status);
+    }
+
+    /** {@code bypass_api_service}: asks for the servers behind the Service. The Service stays the last resort. */
+    void findServers(DcsDeadline deadline) throws DcsException {
+        if (!bypassing) {
+            return;
+        }
+        Answer answer = once("GET", "/api/v1/namespaces/default/endpoints/kubernetes", "", deadline);
+        if (answer.status() == 403 && servers.size() == 1) {
+            LOG.warn("kubernetes.bypass_api_service is ignored: {}; allow it to get the Endpoints 'kubernetes' in the namespace 'default'", answer);
+            bypassing = false;
+        }
+        List<URI> found = new ArrayList<>();
+        for (JsonNode subset : parse(answer.body()).path("subsets")) {
+            subset.path("addresses").forEach(address -> found.add(ApiAccess.https(address.path("ip").asText(), subset.at("/ports/0/port").asText())));
+        }
+        Collections.shuffle(found);
+        found.add(access.server());
+        if (answer.isOk() && !Set.copyOf(found).equals(Set.copyOf(servers))) {
+            servers = List.copyOf(found);
+            turn.set(0);
+        }
+    }
+
+    /**
+     * Passes on events until the server ends the watch after {@code seconds}. A connection that stays silent for longer fails.
+     *
+     * @param from a resourceVersion; if it is empty, the watch begins with an event for each existing object
+     */
+    void watch(ObjectName.Resource resource, Map<String, String> labels, String from, long seconds, Consumer<JsonNode> events) throws DcsException {
+        String path = path(resource, labels) + "&watch=1&allowWatchBookmarks=true&timeoutSeconds=" + seconds + "&resourceVersion=" + from;
+        try {
+            int status = exchange("GET", path, "", HttpResponse.BodyHandlers.fromLineSubscriber(new Lines(events)), (seconds + 2) * SECOND).statusCode();
+            if (status != 200) {
+                throw new DcsUnavailableException("Kubernetes answered " + status + " to a watch of " + resource.path());
+            }
+        } catch (IOException e) {
+            throw new DcsUnavailableException("the watch of " + resource.path() + " ended: " + e, e);
+        }
+    }
+
+    void close() { closed = true; }
+
+    private String path(ObjectName name) { return base + name.resource().path() + "/" + encoded(name.name()); }
+
+    private String path(ObjectName.Resource resource, Map<String, String> labels) {
+        return base + resource.path() + "?labelSelector=" + encoded(labels.entrySet().stream().map(each -> each.getKey() + "=" + each.getValue()).collect(Collectors.joining(",")));
+    }
+
+    private static String encoded(String text) { return URLEncoder.encode(text, StandardCharsets.UTF_8); }
+
+    private static JsonNode content(Answer answer, Object about, boolean unsure) throws DcsException {
+        JsonNode json = parse(answer.body());
+        if (answer.isOk() && json.has("metadata")) {
+            return json;
+        }
+        String message = "Kubernetes answered for " + about + ": " + answer
+                + (answer.status() == 403 ? "; give the service account this right, see docs/kubernetes.md" : "");
+        throw !unsure && Set.of(400, 413, 422).contains(answer.status()) ? new DcsRefusedException(message) : failure(message, unsure);
+    }
+
+    private static DcsException failure(String message, boolean unsure) {
+        return unsure ? new DcsIndeterminateException(message) : new DcsUnavailableException(message);
+    }
+
+    private Answer once(String method, String path, String body, DcsDeadline deadline) throws DcsException {
+        try {
+            HttpResponse<String> response = exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), deadline.leftNanos());
+            return new Answer(response.statusCode(), response.body(), false);
+        } catch (IOException e) {
+            throw failure("no answer from Kubernetes: " + e, !body.isEmpty());
+        }
+    }
+
+    /** Tries again while time is left. A write cannot happen twice, because it names the resourceVersion or creates the object. */
+    private Answer send(String method, String path, String body, DcsDeadline deadline) throws DcsException {
+        if (deadline.isOver()) {
+            throw new DcsUnavailableException("Kubernetes needed more than " + deadline.timeout().toMillis() + " ms");
+        }
+        boolean unsure = false;
+        int failures = 0;
+        for (long pause = SECOND / 20; ; pause = Math.min(2 * pause, SECOND)) {
+            // If this connection has gone silent, half of the time is left for another one.
+            long patience = Math.min(deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / 2));
+            try {
+                HttpResponse<String> response = exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), patience);
+                int status = response.statusCode();
+                boolean broken = status >= 500 || settings.retriableHttpCodes().contains(status);
+                unsure |= !body.isEmpty() && (broken || status == 408);
+                if (broken) {
+                    turn.incrementAndGet();
+                }
+                long wait = Math.max(pause, response.headers().firstValue("Retry-After").filter(text -> text.matches("[0-9]{1,6}")).map(text -> Long.parseLong(text) * SECOND).orElse(0L));
+                if (!broken && !PASSING.contains(status) || wait + SECOND / 10 >= deadline.leftNanos()) {
+                    return new Answer(status, response.body(), unsure);
+                }
+                deadline.sleep(wait, STORE);
+            } catch (IOException e) {
+                unsure |= !body.isEmpty() && !(e instanceof ConnectException || e instanceof SSLHandshakeException);
+                if (deadline.isOver() || ++failures > servers.size()) {
+                    throw failure("no answer from Kubernetes at " + access.server() + ": " + e, unsure);
+                }
+            }
+        }
+    }
+
+    private <T> HttpResponse<T> exchange(String method, String path, String body, HttpResponse.BodyHandler<T> handler, long nanos) throws IOException, DcsException {
+        if (closed) {
+            throw new ConnectException("this client is closed");
+        }
+        int used = turn.get();
+        List<URI> known = servers;
+        CompletableFuture<HttpResponse<T>> sent = client.sendAsync(request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
+        try {
+            return sent.get(nanos, TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+            throw DcsDeadline.interrupted(e, STORE);
+        } catch (TimeoutException e) {
+            // The client's idle connections are probably silent too, and only a new client has none.
+            if (turn.compareAndSet(used, used + 1)) {
+                client = newClient();
+            }
+            throw new IOException("silent for " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", e);
+        } catch (ExecutionException e) {
+            turn.compareAndSet(used, used + 1);
+            throw e.getCause() instanceof IOException cause ? cause : new IOException(e.getCause());
+        } finally {
+            sent.cancel(true);
+        }
+    }
+
+    private HttpRequest request(String url, String method, String body) throws IOException {
+        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(url)).header("Accept", "application/json").header("User-Agent", "pgregent");
+        String token = access.token().read().strip();
+        if (!token.matches("\\p{Graph}*")) {
+            // The JDK would refuse it too, with the token in its message.
+            throw new IOException("the token has characters that no token has");
+        } else if (!token.isEmpty()) {
+            request.header("Authorization", "Bearer " + token);
+        }
+        if (!body.isEmpty()) {
+            request.header("Content-Type", method.equals("PATCH") ? "application/merge-patch+json" : "application/json").method(method, HttpRequest.BodyPublishers.ofString(body));
+        }
+        return request.build();
+    }
+
+    /** The end and the failure of a watch are told by its response. */
+    private record Lines(Consumer<JsonNode> events) implements Flow.Subscriber<String> {
+        @Override
+        public void onSubscribe(Flow.Subscription subscription) { subscription.request(Long.MAX_VALUE); }
+
+        @Override
+        public void onNext(String line) { events.accept(parse(line)); }
+
+        @Override
+        public void onError(Throwable failure) {}
+
+        @Override
+        public void onComplete() {}
+    }
+}

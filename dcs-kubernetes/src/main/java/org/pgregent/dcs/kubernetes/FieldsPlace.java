@@ -1,0 +1,51 @@
+package org.pgregent.dcs.kubernetes;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+/** A key that is a JSON object, with one annotation for each field. Without any field the key is absent. */
+final class FieldsPlace extends Place {
+
+    private final List<String> fields;
+    private final Set<String> texts;
+    private final boolean fillsObject;
+
+    /** @param texts the fields that are stored without quotes; the others are stored as JSON */
+    FieldsPlace(String key, ObjectName object, String name, List<String> fields, Set<String> texts, boolean fillsObject) {
+        super(key, object, name);
+        this.fields = fields;
+        this.texts = texts;
+        this.fillsObject = fillsObject;
+    }
+
+    @Override
+    List<String> annotationNames() { return fields; }
+
+    @Override
+    Optional<byte[]> read(Map<String, String> annotations) {
+        ObjectNode value = ApiClient.JSON.createObjectNode();
+        for (String field : fields) {
+            String text = annotations.get(field);
+            if (text != null) {
+                JsonNode json = texts.contains(field) ? value.textNode(text) : ApiClient.parse(text);
+                value.set(field, json.isMissingNode() ? value.textNode(text) : json);
+            }
+        }
+        return value.isEmpty() ? Optional.empty() : Optional.of(value.toString().getBytes(StandardCharsets.UTF_8));
+    }
+
+    @Override
+    void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
+        JsonNode json = ApiClient.parse(new String(value, StandardCharsets.UTF_8));
+        if (!json.isObject() || !json.properties().stream().allMatch(field -> fields.contains(field.getKey()))) {
+            throw new DcsRefusedException("in Kubernetes " + key() + " must be a JSON object with no other fields than " + fields);
+        }
+        delete(edit);
+        fields.stream().filter(json::hasNonNull).forEach(field -> edit.annotations().put(field, texts.contains(field) ? json.get(field).asText() : json.get(field).toString()));
+    }
+
+    @Override
+    void delete(Edit edit) { fields.forEach(edit.annotations()::remove); }
+
+    @Override
+    boolean fillsObject() { return fillsObject; }
+}

@@ -1,0 +1,135 @@
+package org.pgregent.dcs.kubernetes;
+
+/** Keys, versions and leases in the annotations of objects. The {@link Layout} says in which. */
+final class KubernetesDcs implements Dcs {
+
+    /** The server's limit for all annotations of an object together. */
+    private static final int ANNOTATION_BYTES = 256 * 1024;
+
+    private final ApiClient api;
+    private final Layout layout;
+    private final OwnPod pod;
+    private final Duration ttl;
+    private final Expiry expiry = new Expiry();
+    private final ObjectStore objects;
+    private final Leases leases;
+    private final Set<FolderWatch> watches = ConcurrentHashMap.newKeySet();
+
+    KubernetesDcs(ApiClient api, Layout layout, OwnPod pod, Duration ttl) {
+        this.api = api;
+        this.layout = layout;
+        this.pod = pod;
+        this.ttl = ttl;
+        this.objects = new ObjectStore(api, layout, pod);
+        this.leases = new Leases(objects, pod, expiry);
+    }
+
+    @Override
+    public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
+        List<ApiObject> found = objects.list(prefix, DcsDeadline.in(timeout));
+        found.forEach(expiry::noteDeaths);
+        SortedMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
+        for (ApiObject object : found) {
+            for (Place place : layout.places(prefix, object)) {
+                leases.entry(object, place).ifPresent(entry -> entries.put(place.key(), entry));
+            }
+        }
+        return new DcsSnapshot(entries);
+    }
+
+    @Override
+    public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout) throws DcsException {
+        if (value.length > ANNOTATION_BYTES) {
+            throw new DcsRefusedException(key + " has " + value.length + " bytes, and Kubernetes keeps at most " + ANNOTATION_BYTES + "; shorten it");
+        }
+        Place place = layout.place(key);
+        DcsDeadline deadline = DcsDeadline.in(timeout);
+        if (lease.isEmpty()) {
+            return write(place, value, expect, Optional.empty(), deadline);
+        }
+        return leases.oneAtATime(deadline, () -> {
+            if (!place.object().equals(pod.name())) {
+                // An agent that the others cannot see must not take a lock.
+                pod.confirm(objects.get(pod.name(), deadline), layout.labels(layout.folderOf(key)));
+            }
+            Optional<OwnLease> own = leases.living(lease.get().id());
+            return own.isEmpty() ? new WriteResult.LeaseGone() : write(place, value, expect, own, deadline);
+        });
+    }
+
+    private WriteResult write(Place place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline) throws DcsException {
+        Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
+        ObjectStore.Outcome outcome = objects.update(place, deadline, edit -> {
+            if (!isAsExpected(edit.before(), place, expect)) {
+                return false;
+            }
+            objects.set(edit, place, value, stamp);
+            lease.ifPresent(own -> own.mayHold(place, value));
+            return true;
+        });
+        if (outcome.after().isEmpty()) {
+            return new WriteResult.Conflict(version(outcome.before(), place));
+        }
+        leases.moved(place, lease, value);
+        return new WriteResult.Written(StoredKey.in(outcome.after().get(), place).map(StoredKey::version).orElse(new Version(stamp.version())));
+    }
+
+    @Override
+    public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
+        Place place = layout.place(key);
+        ObjectStore.Outcome outcome = objects.deleteIf(place, DcsDeadline.in(timeout), object -> isAsExpected(object, place, expect));
+        Optional<Version> last = version(outcome.before(), place);
+        if (outcome.after().isEmpty() && !isAsExpected(outcome.before(), place, expect)) {
+            return new WriteResult.Conflict(last);
+        }
+        leases.moved(place, Optional.empty(), new byte[0]);
+        return new WriteResult.Written(last.orElse(new Version("absent")));
+    }
+
+    private Optional<Version> version(ApiObject object, Place place) { return leases.entry(object, place).map(DcsSnapshot.Entry::version); }
+
+    private boolean isAsExpected(ApiObject object, Place place, Expect expect) {
+        Optional<DcsSnapshot.Entry> entry = leases.entry(object, place);
+        if (expect instanceof Expect.At at) {
+            return entry.map(DcsSnapshot.Entry::version).equals(Optional.of(at.version()));
+        } else if (expect instanceof Expect.HeldBy held) {
+            return entry.flatMap(DcsSnapshot.Entry::leaseId).equals(Optional.of(held.lease().id()));
+        }
+        return expect instanceof Expect.Anything || entry.isEmpty();
+    }
+
+    @Override
+    public Lease grant(Duration ttl, Duration timeout) throws DcsException {
+        DcsDeadline deadline = DcsDeadline.in(timeout);
+        return leases.oneAtATime(deadline, () -> leases.grant(ttl, deadline));
+    }
+
+    @Override
+    public boolean renew(Lease lease, Duration timeout) throws DcsException {
+        DcsDeadline deadline = DcsDeadline.in(timeout);
+        return leases.oneAtATime(deadline, () -> leases.renew(lease, deadline));
+    }
+
+    @Override
+    public void revoke(Lease lease, Duration timeout) throws DcsException {
+        DcsDeadline deadline = DcsDeadline.in(timeout);
+        leases.oneAtATime(deadline, () -> leases.revoke(lease, deadline));
+    }
+
+    @Override
+    public Watch watch(Set<String> keys, Runnable hint) {
+        List<FolderWatch> made = keys.stream().map(layout::folderOf).distinct().map(folder -> new FolderWatch(api, layout, expiry, folder, keys, hint)).toList();
+        watches.addAll(made);
+        made.forEach(watch -> watch.start(ttl));
+        return () -> made.forEach(watch -> {
+            watch.close();
+            watches.remove(watch);
+        });
+    }
+
+    @Override
+    public void close() {
+        watches.forEach(FolderWatch::close);
+        api.close();
+    }
+}

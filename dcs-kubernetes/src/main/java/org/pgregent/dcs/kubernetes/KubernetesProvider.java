@@ -1,0 +1,28 @@
+package org.pgregent.dcs.kubernetes;
+
+/** The objects of a Kubernetes API server, laid out as Patroni does it. */
+public final class KubernetesProvider implements DcsProvider {
+
+    @Override
+    public String name() { return "kubernetes"; }
+
+    @Override
+    public Duration shortestTtl() { return Duration.ofSeconds(4); }
+
+    @Override
+public Map<String, Object> defaults() { return KubernetesSettings.DEFAULTS; }
+
+@Override
+    public Dcs connect(DcsConfig config) throws DcsException {
+        KubernetesSettings settings = KubernetesSettings.parse(config.settings());
+        ApiAccess access = ApiAccess.find(settings, System.getenv(), ApiAccess.SERVICE_ACCOUNT);
+        OwnPod pod = new OwnPod(config.nodeName(), access.inPod() ? Optional.of(OwnPod.TERMINATION_LOG) : Optional.empty());
+        return new KubernetesDcs(new ApiClient(access, settings), new PatroniLayout(settings, pod, config.ttl()), pod, config.ttl());
+    }
+
+    /** Checks the section only, because a file for pods is usually checked outside of them. */
+    @Override
+    public void check(DcsConfig config) throws DcsException {
+        KubernetesSettings.parse(config.settings());
+    }
+}

@@ -1,0 +1,120 @@
+package org.pgregent.dcs.kubernetes;
+
+/**
+ * The section {@code kubernetes} of the configuration. Unknown keys are ignored; the agent warns of them.
+ *
+ * @param ports as they stand in the leader's Endpoints
+ */
+record KubernetesSettings(String namespace, Labels labels, boolean useEndpoints, Optional<String> podIp, List<Map<String, Object>> ports,
+        Optional<Path> kubeconfig, Optional<String> context, Optional<Path> cacert, boolean bypassApiService, Set<Integer> retriableHttpCodes) {
+
+    /** {@code scope}, {@code role} and {@code temporaryRole} are names of labels; the last three are values of the role label. */
+    record Labels(Map<String, String> all, Map<String, String> bootstrap, String scope, String role, Optional<String> temporaryRole,
+            String leader, String follower, String standbyLeader) {}
+
+    static final Map<String, Object> DEFAULTS = Map.of(
+            "namespace", "default",
+            "scope_label", "cluster-name",
+            "role_label", "role",
+            "leader_label_value", "primary",
+            "follower_label_value", "replica",
+            "standby_leader_label_value", "primary",
+            "use_endpoints", false,
+            "bypass_api_service", false);
+
+    private static final String WORD = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?";
+    private static final String LABEL_NAME = "([-a-z0-9.]{1,253}/)?" + WORD;
+    private static final String WORD_REMEDY = "use at most 63 letters, digits, '-', '_' or '.', with a letter or digit at both ends";
+
+    static KubernetesSettings parse(Map<String, Object> section) throws DcsRefusedException {
+        Parser parser = new Parser(section, new ArrayList<>());
+        KubernetesSettings settings = parser.parse();
+        if (!parser.problems().isEmpty()) {
+            throw new DcsRefusedException(String.join("\n", parser.problems()));
+        }
+        return settings;
+    }
+
+    private record Parser(Map<String, Object> section, List<String> problems) {
+
+        KubernetesSettings parse() {
+            Labels labels = new Labels(labels("labels"), labels("bootstrap_labels"), word("scope_label", LABEL_NAME), word("role_label", LABEL_NAME),
+                    text("tmp_role_label").map(given -> word("tmp_role_label", LABEL_NAME)),
+                    word("leader_label_value", WORD), word("follower_label_value", WORD), word("standby_leader_label_value", WORD));
+            boolean useEndpoints = flag("use_endpoints");
+Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
+            podIp.ifPresent(ip -> fits("pod_ip", ip, "(?!127\\.|::1$)([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)",
+                    "write the pod's IP address; Endpoints take no name and no loopback address"));
+            return new KubernetesSettings(word("namespace", WORD), labels, useEndpoints, podIp, ports(), path("kubeconfig"), text("context"), path("cacert"), flag("bypass_api_service"), codes());
+        }
+
+        private Map<String, String> labels(String key) {
+            Map<String, String> labels = new TreeMap<>();
+            if (section.getOrDefault(key, Map.of()) instanceof Map<?, ?> map) {
+                map.forEach((name, value) -> labels.put(String.valueOf(name), Objects.toString(value, "")));
+            } else {
+                problem(key, section.get(key), "write a map such as {application: patroni}");
+            }
+            labels.forEach((name, value) -> fits(key, name + "=" + value, LABEL_NAME + "=(" + WORD + ")?", WORD_REMEDY));
+            return labels;
+        }
+
+        private List<Map<String, Object>> ports() {
+            List<Map<String, Object>> ports = new ArrayList<>();
+            Object given = section.getOrDefault("ports", List.of(Map.of()));
+            for (Object each : given instanceof List<?> list && !list.isEmpty() ? list : List.of(given)) {
+                JsonNode port = ApiClient.JSON.valueToTree(each);
+                int number = port.has("port") ? port.path("port").asInt() : 5432;
+                if (!port.isObject() || number < 1 || number > 65535) {
+                    problem("ports", given, "write a list such as [{name: postgresql, port: 5432}]");
+                }
+                ports.add(Map.of("name", port.path("name").asText(""), "port", number, "protocol", port.path("protocol").asText("TCP")));
+            }
+            return ports;
+        }
+
+        /** A number, a list, or a text with commas. */
+        private Set<Integer> codes() {
+            String key = "retriable_http_codes";
+            return Stream.of(text(key).orElse("").split("[\\[\\], ]+"))
+                    .filter(code -> !code.isEmpty() && fits(key, code, "(?!404|409)[45][0-9][0-9]", "write codes from 400 to 599, but not 404 or 409, which are answers"))
+                    .map(Integer::valueOf).collect(Collectors.toSet());
+        }
+
+        private boolean flag(String key) {
+            String text = text(key).orElseThrow();
+            return fits(key, text, "(?i)true|yes|on|1|false|no|off|0", "write true or false") && text.matches("(?i)true|yes|on|1");
+        }
+
+        private String word(String key, String pattern) {
+            String text = text(key).orElseThrow();
+            fits(key, text, pattern, WORD_REMEDY);
+            return text;
+        }
+
+        private Optional<Path> path(String key) {
+            try {
+                return text(key).map(Path::of);
+            } catch (InvalidPathException e) {
+                problem(key, e.getInput(), "name a file");
+                return Optional.empty();
+            }
+        }
+
+        private Optional<String> text(String key) {
+            return Stream.of(section, DEFAULTS).map(values -> Objects.toString(values.get(key), "").strip()).filter(text -> !text.isEmpty()).findFirst();
+        }
+
+        private boolean fits(String key, String text, String pattern, String remedy) {
+            boolean fits = text.matches(pattern);
+            if (!fits) {
+                problem(key, text, remedy);
+            }
+            return fits;
+        }
+
+        private void problem(String key, @Nullable Object value, String remedy) {
+            problems.add("kubernetes." + key + " has '" + value + "'; " + remedy);
+        }
+    }
+}

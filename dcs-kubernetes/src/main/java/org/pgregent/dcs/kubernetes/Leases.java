@@ -1,0 +1,167 @@
+package org.pgregent.dcs.kubernetes;
+
+import java.util.concurrent.locks.ReentrantLock;
+
+/** Grants, renews and ends this process's leases, and tells which stored keys still count. */
+final class Leases {
+
+    private static final Logger LOG = LoggerFactory.getLogger(Leases.class);
+
+    interface Call<T> {
+        T run() throws DcsException;
+    }
+
+    private final ObjectStore objects;
+    private final OwnPod pod;
+    private final Expiry expiry;
+    private final String process = Stamp.random() + "-";
+    private final AtomicLong count = new AtomicLong();
+    private final Map<String, OwnLease> own = new ConcurrentHashMap<>();
+    private final ReentrantLock lock = new ReentrantLock();
+
+    Leases(ObjectStore objects, OwnPod pod, Expiry expiry) {
+        this.objects = objects;
+        this.pod = pod;
+        this.expiry = expiry;
+    }
+
+    /** A key must not join a lease during a renewal, which would leave it out. */
+    <T> T oneAtATime(DcsDeadline deadline, Call<T> call) throws DcsException {
+        try {
+            if (!lock.tryLock(deadline.leftNanos(), TimeUnit.NANOSECONDS)) {
+                throw new DcsUnavailableException("Kubernetes has not answered an earlier call yet");
+            }
+        } catch (InterruptedException e) {
+            throw DcsDeadline.interrupted(e, "Kubernetes");
+        }
+        try {
+            return call.run();
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    Optional<OwnLease> living(String id) { return Optional.ofNullable(own.get(id)).filter(lease -> !lease.isOver()); }
+
+    /** The key as callers see it: absent if its lease is over. */
+    Optional<DcsSnapshot.Entry> entry(ApiObject object, Place place) {
+        return StoredKey.in(object, place).flatMap(key -> {
+            Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.askedNanos()));
+            return key.term().isEmpty() || lease.isPresent() || place.outlivesLease() ? Optional.of(key.on(lease)) : Optional.empty();
+        });
+    }
+
+    private Optional<String> leaseOf(StoredKey key, Stamp.Term term, long askedNanos) {
+        String id = term.lease();
+        if (id.startsWith(process)) {
+            Optional<OwnLease> lease = living(id);
+            if (lease.isEmpty() || lease.get().covers(key)) {
+                return lease.map(mine -> term.lease());
+            }
+            id += "-not-renewed";
+        }
+        return expiry.isOver(key.place().key(), term, askedNanos) ? Optional.empty() : Optional.of(id);
+    }
+
+    /** In whole seconds, because Patroni reads the ttl as an integer. */
+    Lease grant(Duration ttl, DcsDeadline deadline) throws DcsException {
+        long began = System.nanoTime();
+        pod.confirm(objects.get(pod.name(), deadline), Map.of());
+        own.values().removeIf(OwnLease::isOver);
+        Lease lease = new Lease(process + count.incrementAndGet(), Duration.ofSeconds(ttl.minusNanos(1).toSeconds() + 1), Duration.ZERO);
+        own.put(lease.id(), new OwnLease(lease, pod.mark(), began));
+        return lease;
+    }
+
+    boolean renew(Lease asked, DcsDeadline deadline) throws DcsException {
+        long began = System.nanoTime();
+        OwnLease lease = living(asked.id()).orElse(null);
+        if (lease == null) {
+            // In an outage this fails, as with every store: the caller hears of the loss when it can get a new lease.
+            objects.get(pod.name(), deadline);
+            return false;
+        }
+        lease.beginRenewal();
+        boolean confirmed = false;
+        for (OwnLease.Held held : lease.keys()) {
+            if (!held.place().outlivesLease()) {
+                ObjectStore.Outcome outcome = writeAgain(lease, held, deadline);
+                confirmed |= outcome.after().isPresent();
+                if (outcome.after().isEmpty() && held.sure()) {
+                    return lost(lease, held.place(), outcome.before());
+                }
+            }
+        }
+        for (OwnLease.Held held : lease.keys()) {
+            if (held.place().outlivesLease() && (confirmed || held.place().showsRenewals(held.value()))) {
+                confirmed = confirmed ? writeAgainIfPossible(lease, held, deadline) : writeAgain(lease, held, deadline).after().isPresent();
+            }
+        }
+        if (!confirmed) {
+            pod.confirm(objects.get(pod.name(), deadline), Map.of());
+        }
+        lease.confirmRenewal(began);
+        return true;
+    }
+
+    /** If another process has the key, it has judged the lease to be over. If the key was deleted, the caller should read first. */
+    private static boolean lost(OwnLease lease, Place place, ApiObject now) throws DcsUnavailableException {
+        if (StoredKey.in(now, place).isEmpty()) {
+            throw new DcsUnavailableException(place.key() + " was deleted from " + place.object());
+        }
+        lease.end();
+        return false;
+    }
+
+    /** A broken admission webhook for pods must not cost the lock. */
+    private boolean writeAgainIfPossible(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) {
+        try {
+            writeAgain(lease, held, DcsDeadline.in(Duration.ofNanos(deadline.leftNanos() / 4)));
+        } catch (DcsException e) {
+            LOG.warn("{} could not be renewed: {}", held.place().key(), e.getMessage());
+        }
+        return true;
+    }
+
+    private ObjectStore.Outcome writeAgain(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) throws DcsException {
+        ObjectStore.Change renewal = edit -> {
+            // An unchanged value without a fitting stamp: an operator or kubectl has touched the annotations.
+            Optional<StoredKey> key = StoredKey.in(edit.before(), held.place()).filter(now -> now.stamped() ? now.isOn(lease.lease()) : held.sure() && Arrays.equals(now.value(), held.value()));
+            if (key.isPresent()) {
+                objects.set(edit, held.place(), key.get().value(), new Stamp(key.get().version().token(), Optional.of(lease.term())));
+            }
+            return key.isPresent();
+        };
+        ObjectStore.Outcome outcome;
+        try {
+            outcome = objects.update(held.place(), deadline, renewal);
+        } catch (DcsIndeterminateException unknown) {
+            if (deadline.leftNanos() < deadline.timeout().toNanos() / 4 || Thread.currentThread().isInterrupted()) {
+                throw unknown;
+            }
+            // An earlier try may have arrived and caused a conflict. To renew twice does no harm.
+            outcome = objects.update(held.place(), deadline, renewal);
+        }
+        if (outcome.after().isEmpty()) {
+            lease.forget(held.place());
+        }
+        return outcome;
+    }
+
+    /** After this process has written or deleted the key. */
+    void moved(Place place, Optional<OwnLease> to, byte[] value) {
+        to.ifPresent(lease -> lease.holds(place, value));
+        own.values().stream().filter(lease -> !to.equals(Optional.of(lease))).forEach(lease -> lease.forget(place));
+    }
+
+    boolean revoke(Lease asked, DcsDeadline deadline) throws DcsException {
+        OwnLease lease = own.get(asked.id());
+        if (lease != null) {
+            lease.end();
+            for (OwnLease.Held held : lease.keys()) {
+                objects.deleteIf(held.place(), deadline, object -> StoredKey.in(object, held.place()).filter(key -> key.isOn(asked)).isPresent());
+            }
+        }
+        return own.remove(asked.id()) != null;
+    }
+}

@@ -1,0 +1,89 @@
+package org.pgregent.dcs.kubernetes;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+/** The key {@code leader}, with the annotations by which Patroni judges its lease. In Endpoints the same write routes the Service. */
+class LockPlace extends Place {
+
+    static final String HOLDER = "leader";
+
+    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd'T'HH:mm:ss.SSSSSSxxx", Locale.ROOT).withZone(ZoneOffset.UTC);
+
+    private final KubernetesSettings settings;
+    private final OwnPod pod;
+    private final Duration usualTtl;
+
+    LockPlace(String key, ObjectName object, KubernetesSettings settings, OwnPod pod, Duration usualTtl) {
+        super(key, object, HOLDER);
+        this.settings = settings;
+        this.pod = pod;
+        this.usualTtl = usualTtl;
+    }
+
+    @Override
+    List<String> annotationNames() { return List.of(HOLDER, "renewTime"); }
+
+    @Override
+    Optional<byte[]> read(Map<String, String> annotations) {
+        return super.read(annotations).filter(name -> name.length > 0);
+    }
+
+    @Override
+    Optional<Duration> foreignTtl(Map<String, String> annotations) {
+        return Optional.of(number(annotations, "ttl").filter(seconds -> seconds > 0).map(Duration::ofSeconds).orElse(usualTtl));
+    }
+
+    @Override
+    void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
+        Map<String, String> annotations = edit.annotations();
+        String former = annotations.get(HOLDER);
+        String now = TIME.format(Instant.now());
+        super.write(edit, value, ttl);
+        if (!Objects.equals(former, annotations.get(HOLDER))) {
+            annotations.put("acquireTime", now);
+            annotations.put("transitions", Long.toString(number(annotations, "transitions").orElse(-1L) + 1));
+        }
+        annotations.put("renewTime", now);
+        annotations.put("ttl", Long.toString(ttl.orElse(usualTtl).toSeconds()));
+        if (settings.useEndpoints()) {
+            route(edit);
+        }
+    }
+
+    @Override
+    void delete(Edit edit) {
+        super.delete(edit);
+        if (settings.useEndpoints()) {
+            edit.fields().putNull("subsets");
+        }
+    }
+
+    private void route(Edit edit) {
+        ApiObject own = pod.known();
+        String ip = settings.podIp().orElse(own.json().at("/status/podIP").asText());
+        if (ip.isEmpty()) {
+            // The kubelet has not published it yet; a later renewal adds it.
+            edit.fields().putNull("subsets");
+            return;
+        }
+        ObjectNode subset = edit.fields().putArray("subsets").addObject();
+        subset.set("ports", ApiClient.JSON.valueToTree(settings.ports()));
+        ObjectNode address = subset.putArray("addresses").addObject().put("ip", ip);
+        for (String field : List.of("hostname", "nodeName")) {
+            if (own.json().path("spec").has(field)) {
+                address.set(field, own.json().path("spec").get(field));
+            }
+        }
+        // The reference stays as it is, because each change of an address makes all kube-proxies work.
+        JsonNode former = edit.before().json().at("/subsets/0/addresses/0/targetRef");
+        if (former.isObject() && former.path("uid").asText().equals(own.uid())) {
+            address.set("targetRef", former);
+        } else {
+            address.putObject("targetRef").put("kind", "Pod").put("name", own.name().name()).put("namespace", settings.namespace()).put("resourceVersion", own.resourceVersion()).put("uid", own.uid());
+        }
+    }
+
+    private static Optional<Long> number(Map<String, String> annotations, String name) {
+        return Optional.ofNullable(annotations.get(name)).filter(text -> text.matches("[0-9]{1,9}")).map(Long::valueOf);
+    }
+}

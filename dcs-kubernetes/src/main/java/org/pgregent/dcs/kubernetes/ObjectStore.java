@@ -1,0 +1,87 @@
+package org.pgregent.dcs.kubernetes;
+
+/** Reads objects, and changes them by compare-and-set. */
+final class ObjectStore {
+
+    /** Decides on one state of an object. It is asked again if that state turns out to be old. */
+    interface Change {
+        /** Returns false if nothing is to be written. */
+        boolean apply(Edit edit) throws DcsException;
+    }
+
+    /** @param after empty if the change wanted no write */
+    record Outcome(ApiObject before, Optional<ApiObject> after) {}
+
+    private final ApiClient api;
+    private final Layout layout;
+    private final OwnPod pod;
+
+    /** Saves the read before a write. */
+    private final Map<ObjectName, ApiObject> last = new HashMap<>();
+
+    ObjectStore(ApiClient api, Layout layout, OwnPod pod) {
+        this.api = api;
+        this.layout = layout;
+        this.pod = pod;
+    }
+
+    List<ApiObject> list(String folder, DcsDeadline deadline) throws DcsException {
+        List<ApiObject> found = new ArrayList<>(api.list(layout.resource(), layout.labels(folder), deadline));
+        found.addAll(api.list(ObjectName.Resource.PODS, layout.labels(folder), deadline));
+        found.forEach(this::remember);
+        return found;
+    }
+
+    ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException { return remember(api.get(name, deadline)); }
+
+    Outcome update(Place place, DcsDeadline deadline, Change change) throws DcsException {
+        Optional<ApiObject> guess = remembered(place.object());
+        while (true) {
+            Edit edit = Edit.of(guess.isPresent() ? guess.get() : get(place.object(), deadline));
+            if (change.apply(edit)) {
+                layout.complete(layout.folderOf(place.key()), edit);
+                Optional<ApiObject> after = api.write(edit, deadline).map(this::remember);
+                if (after.isPresent()) {
+                    return new Outcome(edit.before(), after);
+                }
+            } else if (guess.isEmpty()) {
+                return new Outcome(edit.before(), Optional.empty());
+            }
+            guess = Optional.empty();
+        }
+    }
+
+    void set(Edit edit, Place place, byte[] value, Stamp stamp) throws DcsException {
+        if (place.object().equals(pod.name())) {
+            pod.confirm(edit.before(), layout.labels(layout.folderOf(place.key())));
+        }
+        place.write(edit, value, stamp.term().map(Stamp.Term::ttl));
+        if (place.read(edit.annotations()).isPresent()) {
+            stamp.write(place, edit.annotations());
+        } else {
+            edit.annotations().remove(place.stampName());
+        }
+    }
+
+    Outcome deleteIf(Place place, DcsDeadline deadline, Predicate<ApiObject> condition) throws DcsException {
+        return update(place, deadline, edit -> {
+            place.delete(edit);
+            edit.annotations().remove(place.stampName());
+            return StoredKey.in(edit.before(), place).isPresent() && condition.test(edit.before());
+        });
+    }
+
+    private synchronized Optional<ApiObject> remembered(ObjectName name) {
+        return Optional.ofNullable(last.get(name)).filter(ApiObject::exists);
+    }
+
+    private synchronized ApiObject remember(ApiObject object) {
+        ApiObject known = last.get(object.name());
+        boolean otherPod = object.name().resource() == ObjectName.Resource.PODS && !object.name().equals(pod.name());
+        if (!otherPod && (known == null || object.askedNanos() - known.askedNanos() > 0)) {
+            last.put(object.name(), object);
+            layout.seen(object);
+        }
+        return object;
+    }
+}

@@ -1,0 +1,114 @@
+package org.pgregent.dcs.kubernetes;
+
+/** Patroni's objects and annotations; docs/stores.md has the table. */
+final class PatroniLayout implements Layout {
+
+    /** A controller manager that starts deletes all Endpoints that have neither a Service nor this annotation. */
+    static final String SPARED = "control-plane.alpha.kubernetes.io/leader";
+
+    private static final String MEMBERS = "/members/";
+    private static final Pattern KEY = Pattern.compile("(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover)|(.*)/members/[^/]+");
+
+    private final KubernetesSettings settings;
+    private final OwnPod pod;
+    private final Duration usualTtl;
+    private final Map<ObjectName, String> holders = new ConcurrentHashMap<>();
+
+    PatroniLayout(KubernetesSettings settings, OwnPod pod, Duration usualTtl) {
+        this.settings = settings;
+        this.pod = pod;
+        this.usualTtl = usualTtl;
+    }
+
+    @Override
+    public ObjectName.Resource resource() {
+        return settings.useEndpoints() ? ObjectName.Resource.ENDPOINTS : ObjectName.Resource.CONFIGMAPS;
+    }
+
+    @Override
+    public String folderOf(String key) {
+        Matcher known = KEY.matcher(key);
+        return known.matches() ? Objects.requireNonNullElse(known.group(1), known.group(2)) : key;
+    }
+
+    @Override
+    public Map<String, String> labels(String folder) {
+        Map<String, String> labels = new TreeMap<>(settings.labels().all());
+        labels.put(settings.labels().scope(), scope(folder));
+        return labels;
+    }
+
+    @Override
+    public Place place(String key) throws DcsRefusedException {
+        String folder = folderOf(key);
+        if (key.startsWith(folder + MEMBERS)) {
+            return member(folder, key.substring(key.lastIndexOf('/') + 1));
+        }
+        return fixed(folder).filter(place -> place.key().equals(key)).findFirst().orElseThrow(() -> new DcsRefusedException("Kubernetes has no place for the key " + key));
+    }
+
+    @Override
+    public List<Place> places(String folder, ApiObject object) {
+        return object.name().resource() == ObjectName.Resource.PODS
+                ? List.of(member(folder, object.name().name()))
+                : fixed(folder).filter(place -> place.object().equals(object.name())).toList();
+    }
+
+    private Stream<Place> fixed(String folder) {
+        ObjectName lock = lock(folder);
+        ObjectName config = object(folder, "-config");
+        List<String> order = List.of("leader", "member", "scheduled_at");
+        return Stream.of(
+                new LockPlace(folder + "/leader", lock, settings, pod, usualTtl),
+                new FieldsPlace(folder + "/status", lock, "status", List.of("optime", "slots", "retain_slots", "regent_timeline"), Set.of(), false),
+                new Place(folder + "/failsafe", lock, "failsafe"),
+                new Place(folder + "/config", config, "config"),
+                new Place(folder + "/initialize", config, "initialize"),
+                new Place(folder + "/history", config, "history"),
+                new FieldsPlace(folder + "/sync", object(folder, "-sync"), "sync", List.of("leader", "quorum", "sync_standby"), Set.of("leader", "sync_standby"), true),
+                new FieldsPlace(folder + "/failover", object(folder, "-failover"), "failover", order, Set.copyOf(order), true));
+    }
+
+    private Place member(String folder, String name) {
+        return new PodPlace(folder + MEMBERS + name, new ObjectName(ObjectName.Resource.PODS, name), settings.labels(), () -> name.equals(holders.get(lock(folder))));
+    }
+
+    @Override
+    public void seen(ApiObject object) {
+        if (object.name().resource() == resource()) {
+            holders.put(object.name(), object.annotations().getOrDefault(LockPlace.HOLDER, ""));
+        }
+    }
+
+    @Override
+    public void complete(String folder, Edit edit) throws DcsRefusedException {
+        ObjectName name = edit.before().name();
+        String owner = edit.labels().getOrDefault(settings.labels().scope(), scope(folder));
+        if (!owner.equals(scope(folder))) {
+            throw new DcsRefusedException(name + " belongs to the cluster '" + owner + "'; choose another scope than '" + scope(folder) + "'");
+        }
+        edit.labels().putAll(labels(folder));
+        // Never on the lock: with this annotation its address would not reach the Service.
+        if (name.resource() == ObjectName.Resource.ENDPOINTS && !name.equals(lock(folder))) {
+            edit.annotations().putIfAbsent(SPARED, "{}");
+        }
+    }
+
+    /** Patroni protects SCOPE-config by a Service, and tools look for it. */
+    @Override
+    public List<Edit> companions(String folder) {
+        Edit service = Edit.of(ApiObject.absent(new ObjectName(ObjectName.Resource.SERVICES, object(folder, "-config").name()), 0));
+        service.labels().putAll(labels(folder));
+        service.fields().putObject("spec").put("clusterIP", "None");
+        return settings.useEndpoints() ? List.of(service) : List.of();
+    }
+
+    private ObjectName lock(String folder) { return object(folder, settings.useEndpoints() ? "" : "-leader"); }
+
+    private ObjectName object(String folder, String suffix) {
+        return new ObjectName(resource(), scope(folder).replace('_', '-') + suffix);
+    }
+
+    /** The top-level setting {@code namespace}, which comes before it, means nothing in Kubernetes. */
+    private static String scope(String folder) { return folder.substring(folder.lastIndexOf('/') + 1); }
+}

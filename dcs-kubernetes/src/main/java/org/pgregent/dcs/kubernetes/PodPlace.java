@@ -1,0 +1,58 @@
+package org.pgregent.dcs.kubernetes;
+
+/** A key below {@code members}: the annotation {@code status} of a pod, and the labels by which Services select the pod. */
+final class PodPlace extends Place {
+
+    private static final Set<String> LEADING = Set.of("primary", "promoted", "standby_leader");
+    private static final Set<String> BOOTSTRAPPING = Set.of("initializing new cluster", "running custom bootstrap script", "starting after custom bootstrap", "creating replica");
+
+    private final KubernetesSettings.Labels names;
+    private final BooleanSupplier holdsLock;
+
+    PodPlace(String key, ObjectName pod, KubernetesSettings.Labels names, BooleanSupplier holdsLock) {
+        super(key, pod, "status");
+        this.names = names;
+        this.holdsLock = holdsLock;
+    }
+
+    /** As in Patroni, a member is listed for as long as its pod exists. */
+    @Override
+    boolean outlivesLease() { return true; }
+
+    /** No node waits for the lease of a replica. So an idle replica does not write to its pod, which many controllers watch. */
+    @Override
+    boolean showsRenewals(byte[] value) { return !field(value, "role").equals("replica"); }
+
+    @Override
+    void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
+        delete(edit);
+        super.write(edit, value, ttl);
+        String role = field(value, "role");
+        String state = field(value, "state");
+        if (LEADING.contains(role) && holdsLock.getAsBoolean()) {
+            label(edit, role.equals("standby_leader") ? names.standbyLeader() : names.leader(), "primary");
+        } else if (role.equals("replica") && state.equals("running")) {
+            label(edit, names.follower(), "replica");
+        }
+        if (BOOTSTRAPPING.contains(state)) {
+            edit.labels().putAll(names.bootstrap());
+        }
+    }
+
+    @Override
+    void delete(Edit edit) {
+        super.delete(edit);
+        edit.labels().remove(names.role());
+        names.temporaryRole().ifPresent(edit.labels()::remove);
+        names.bootstrap().keySet().forEach(edit.labels()::remove);
+    }
+
+    private void label(Edit edit, String configured, String usual) {
+        edit.labels().put(names.role(), configured);
+        names.temporaryRole().ifPresent(name -> edit.labels().put(name, usual));
+    }
+
+    private static String field(byte[] value, String name) {
+        return ApiClient.parse(new String(value, StandardCharsets.UTF_8)).path(name).asText();
+    }
+}
