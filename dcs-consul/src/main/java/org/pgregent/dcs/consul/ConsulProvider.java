@@ -2,6 +2,7 @@ package org.pgregent.dcs.consul;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Map;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
@@ -20,6 +21,11 @@ public final class ConsulProvider implements DcsProvider {
     @Override
     public Duration shortestTtl() {
         return Duration.ofSeconds(8);
+    }
+
+    @Override
+    public Map<String, Object> defaults() {
+        return ConsulSettings.DEFAULTS;
     }
 
     @Override

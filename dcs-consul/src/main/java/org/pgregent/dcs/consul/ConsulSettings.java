@@ -46,7 +46,15 @@ record ConsulSettings(
         }
     }
 
-    private static final int DEFAULT_PORT = 8500;
+    static final Map<String, Object> DEFAULTS = Map.of(
+            "host", "127.0.0.1",
+            "port", 8500,
+            "scheme", "http",
+            "verify", true,
+            "consistency", "default",
+            "register_service", false,
+            "service_check_interval", "5s");
+
     private static final Pattern DURATION = Pattern.compile("([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+");
 
     static ConsulSettings parse(String section, Map<String, Object> settings) throws DcsRefusedException {
@@ -70,7 +78,7 @@ record ConsulSettings(
                     address.getScheme().equals("https") ? Optional.of(tls()) : Optional.empty(),
                     text("dc"),
                     watchMode(),
-                    flag("register_service", false) ? Optional.of(registration()) : Optional.empty());
+                    flag("register_service") ? Optional.of(registration()) : Optional.empty());
         }
 
         private URI url(String url) throws DcsRefusedException {
@@ -93,11 +101,11 @@ record ConsulSettings(
         }
 
         private URI hostAndPort() throws DcsRefusedException {
-            String scheme = text("scheme").orElse("http").toLowerCase(Locale.ROOT);
+            String scheme = textOrDefault("scheme").toLowerCase(Locale.ROOT);
             if (!scheme.equals("http") && !scheme.equals("https")) {
                 throw refused("scheme", "is '" + scheme + "'", "write http or https");
             }
-            String host = text("host").orElse("127.0.0.1");
+            String host = textOrDefault("host");
             int colon = host.lastIndexOf(':');
             boolean portless = colon < 0 || host.endsWith("]") || host.indexOf(':') != colon && !host.startsWith("[");
             if (portless) {
@@ -107,8 +115,7 @@ record ConsulSettings(
         }
 
         private int port() throws DcsRefusedException {
-            Optional<String> port = text("port");
-            return port.isPresent() ? portOf("port", port.get()) : DEFAULT_PORT;
+            return portOf("port", textOrDefault("port"));
         }
 
         private int portOf(String key, String text) throws DcsRefusedException {
@@ -142,11 +149,11 @@ record ConsulSettings(
             if (key.isPresent() && text("cert").isEmpty()) {
                 throw refused("key", "is given without cert", "name the certificate in " + section + ".cert");
             }
-            return new TlsFiles(path("cacert"), path("cert"), key, text("key_password"), flag("verify", true));
+            return new TlsFiles(path("cacert"), path("cert"), key, text("key_password"), flag("verify"));
         }
 
         private WatchMode watchMode() throws DcsRefusedException {
-            String mode = text("consistency").orElse("default");
+            String mode = textOrDefault("consistency");
             try {
                 return WatchMode.valueOf(mode.toUpperCase(Locale.ROOT));
             } catch (IllegalArgumentException e) {
@@ -155,7 +162,7 @@ record ConsulSettings(
         }
 
         private Registration registration() throws DcsRefusedException {
-            String interval = text("service_check_interval").orElse("5s");
+            String interval = textOrDefault("service_check_interval");
             if (!DURATION.matcher(interval).matches()) {
                 throw refused("service_check_interval", "is '" + interval + "'", "write a time such as 5s");
             }
@@ -178,15 +185,16 @@ record ConsulSettings(
             }
         }
 
-        private boolean flag(String key, boolean otherwise) throws DcsRefusedException {
-            Optional<String> text = text(key);
-            if (text.isEmpty()) {
-                return otherwise;
-            }
-            return switch (text.get().trim().toLowerCase(Locale.ROOT)) {
+        private String textOrDefault(String key) throws DcsRefusedException {
+            return text(key).orElse(String.valueOf(DEFAULTS.get(key)));
+        }
+
+        private boolean flag(String key) throws DcsRefusedException {
+            String text = textOrDefault(key);
+            return switch (text.trim().toLowerCase(Locale.ROOT)) {
                 case "true", "yes", "on", "1" -> true;
                 case "false", "no", "off", "0" -> false;
-                default -> throw refused(key, "is '" + text.get() + "'", "write true or false");
+                default -> throw refused(key, "is '" + text + "'", "write true or false");
             };
         }
 

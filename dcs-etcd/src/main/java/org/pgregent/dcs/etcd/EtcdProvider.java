@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -30,6 +31,11 @@ public final class EtcdProvider implements DcsProvider {
     @Override
     public Duration shortestTtl() {
         return Duration.ofSeconds(5);
+    }
+
+    @Override
+    public Map<String, Object> defaults() {
+        return EtcdSettings.DEFAULTS;
     }
 
     @Override

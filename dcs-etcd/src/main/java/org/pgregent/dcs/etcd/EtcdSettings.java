@@ -35,6 +35,9 @@ record EtcdSettings(
 
     private static final Logger LOG = LoggerFactory.getLogger(EtcdSettings.class);
 
+    static final Map<String, Object> DEFAULTS =
+            Map.of("port", Endpoint.DEFAULT_PORT, "protocol", "http", "use_proxies", false);
+
     /** What names the servers, the strongest first. */
     private static final List<String> PLACES =
             List.of("proxy", "url", "srv", "discovery_srv", "srv_domain", "hosts", "host");
@@ -142,11 +145,11 @@ record EtcdSettings(
         }
 
         private int port() throws DcsRefusedException {
-            Optional<String> port = text("port");
+            String port = textOrDefault("port");
             try {
-                return port.isEmpty() ? Endpoint.DEFAULT_PORT : Integer.parseInt(port.get());
+                return Integer.parseInt(port);
             } catch (NumberFormatException e) {
-                throw refused("port", "is '" + port.get() + "'", "write a number from 1 to 65535");
+                throw refused("port", "is '" + port + "'", "write a number from 1 to 65535");
             }
         }
 
@@ -192,7 +195,7 @@ record EtcdSettings(
         }
 
         private boolean https() throws DcsRefusedException {
-            String protocol = text("protocol").orElse("http").toLowerCase(Locale.ROOT);
+            String protocol = textOrDefault("protocol").toLowerCase(Locale.ROOT);
             if (!protocol.equals("http") && !protocol.equals("https")) {
                 throw refused("protocol", "is '" + protocol + "'", "write http or https");
             }
@@ -236,7 +239,7 @@ record EtcdSettings(
         }
 
         private boolean isTrue(String key) throws DcsRefusedException {
-            String value = text(key).orElse("false").toLowerCase(Locale.ROOT);
+            String value = textOrDefault(key).toLowerCase(Locale.ROOT);
             return switch (value) {
                 case "true", "yes", "on", "1" -> true;
                 case "false", "no", "off", "0" -> false;
@@ -249,6 +252,10 @@ record EtcdSettings(
             return Optional.ofNullable(value)
                     .map(some -> String.valueOf(some).trim())
                     .filter(some -> !some.isEmpty());
+        }
+
+        private String textOrDefault(String key) {
+            return text(key).orElse(String.valueOf(DEFAULTS.get(key)));
         }
 
         private DcsRefusedException empty(String key) {

@@ -1,6 +1,7 @@
 package org.pgregent.dcs.spi;
 
 import java.time.Duration;
+import java.util.Map;
 import java.util.Set;
 
 /** The door to a kind of store; found by {@link java.util.ServiceLoader}, hence with a public constructor without arguments. */
@@ -12,6 +13,14 @@ public interface DcsProvider {
     /** The top-level sections of the configuration this provider answers for; the first one is the usual. */
     default Set<String> sections() {
         return Set.of(name());
+    }
+
+    /**
+     * The values that this store takes for keys that its section lacks: texts, numbers and booleans by the key's name. The store
+     * applies them itself; the agent only shows them, for the keys that its schema knows.
+     */
+    default Map<String, Object> defaults() {
+        return Map.of();
     }
 
     /** Below this ttl the store cannot keep a lease reliably. */

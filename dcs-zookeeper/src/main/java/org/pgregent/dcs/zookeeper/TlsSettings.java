@@ -29,7 +29,7 @@ record TlsSettings(String at, TlsFiles files) {
                 cert,
                 key,
                 Optional.ofNullable(settings.get("key_password")).map(String::valueOf),
-                settings.get("verify") == null || ZooKeeperSettings.isTrue(at + ".verify", settings.get("verify")));
+                ZooKeeperSettings.isTrue(at + ".verify", ZooKeeperSettings.orDefault(settings, "verify")));
         requireUsable(at + ".cacert", new TlsFiles(cacert, Optional.empty(), Optional.empty(), Optional.empty(), true));
         requireUsable(at + (key.isPresent() ? ".key" : ".cert"), files);
         return new TlsSettings(at, files);

@@ -1,6 +1,7 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -18,6 +19,11 @@ public final class ZooKeeperProvider implements DcsProvider {
     @Override
     public Duration shortestTtl() {
         return Duration.ofSeconds(5);
+    }
+
+    @Override
+    public Map<String, Object> defaults() {
+        return ZooKeeperSettings.DEFAULTS;
     }
 
     @Override

@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.apache.curator.framework.api.ACLProvider;
@@ -36,7 +37,8 @@ record ZooKeeperSettings(
         boolean ownsTree,
         Optional<TlsSettings> tls) {
 
-    private static final Duration DEFAULT_TICK = Duration.ofSeconds(2);
+    static final Map<String, Object> DEFAULTS = Map.of("use_ssl", false, "verify", true, "tick_time", 2000);
+
     private static final Pattern CHROOT = Pattern.compile("(/[^/]+)+");
 
     ZooKeeperSettings {
@@ -50,10 +52,8 @@ record ZooKeeperSettings(
         Map<String, byte[]> auth = authData(section, settings.get("auth_data"));
         List<ACL> acls = acls(section, settings.get("set_acls"));
         if (embedded.isEmpty()) {
-            Duration tick = settings.containsKey("tick_time")
-                    ? millis(section + ".tick_time", settings.get("tick_time"))
-                    : DEFAULT_TICK;
-            Optional<TlsSettings> tls = isTrue(section + ".use_ssl", settings.get("use_ssl"))
+            Duration tick = millis(section + ".tick_time", orDefault(settings, "tick_time"));
+            Optional<TlsSettings> tls = isTrue(section + ".use_ssl", orDefault(settings, "use_ssl"))
                     ? Optional.of(TlsSettings.parse(section, settings))
                     : Optional.empty();
             List<String> texts = hostTexts(section, settings.get("hosts"));
@@ -209,10 +209,11 @@ record ZooKeeperSettings(
         return permissions;
     }
 
+    static Object orDefault(Map<?, ?> settings, String key) {
+        return Objects.requireNonNullElse(settings.get(key), DEFAULTS.get(key));
+    }
+
     static boolean isTrue(String key, Object value) throws DcsRefusedException {
-        if (value == null) {
-            return false;
-        }
         return switch (String.valueOf(value).trim().toLowerCase(Locale.ROOT)) {
             case "true", "yes", "on", "1" -> true;
             case "false", "no", "off", "0" -> false;

@@ -15,16 +15,16 @@ import org.pgregent.core.model.ProgramOptions.Program;
 final class DynamicChecks {
 
     /** If one of these keys has an unusable value, the whole new document is refused, because the wish behind it is unknown. */
-    private static final List<String> TIMERS = List.of("ttl", "loop_wait", "retry_timeout");
+    private static final List<NumberKey> TIMERS = List.of(NumberKey.TTL, NumberKey.LOOP_WAIT, NumberKey.RETRY_TIMEOUT);
 
-    private static final List<String> BOOLEANS =
-            List.of("pause", "check_timeline", "failsafe_mode", "synchronous_mode_strict");
+    private static final List<FlagKey> BOOLEANS =
+            List.of(FlagKey.PAUSE, FlagKey.CHECK_TIMELINE, FlagKey.FAILSAFE_MODE, FlagKey.SYNCHRONOUS_MODE_STRICT);
 
-    private static final List<String> POSTGRESQL_BOOLEANS = List.of(
-            "use_pg_rewind",
-            "use_slots",
-            "remove_data_directory_on_rewind_failure",
-            "remove_data_directory_on_diverged_timelines");
+    private static final List<FlagKey> POSTGRESQL_BOOLEANS = List.of(
+            FlagKey.USE_PG_REWIND,
+            FlagKey.USE_SLOTS,
+            FlagKey.REMOVE_ON_REWIND_FAILURE,
+            FlagKey.REMOVE_ON_DIVERGED_TIMELINES);
 
     /** Nothing reads them from the cluster's configuration yet. */
     private static final List<String> POSTGRESQL_UNUSED =
@@ -34,10 +34,10 @@ final class DynamicChecks {
 
     /** Why the document as a whole cannot be used; the one before it stays in force then. */
     static Optional<String> refusal(DynamicConfig config) {
-        for (String key : TIMERS) {
-            Object value = config.document().get(key);
+        for (NumberKey key : TIMERS) {
+            Object value = config.document().get(key.name());
             if (value != null && Conversions.integer(value, "").isEmpty()) {
-                return Optional.of(key + " is '" + value
+                return Optional.of(key.path() + " is '" + value
                         + "', not a whole number of seconds: write it without a unit, such as 30");
             }
         }
@@ -55,8 +55,8 @@ final class DynamicChecks {
     static List<String> warnings(DynamicConfig config) {
         List<String> warnings = new ArrayList<>();
 
-        booleans(config.document(), "", BOOLEANS, warnings);
-        booleans(config.section("postgresql"), "postgresql.", POSTGRESQL_BOOLEANS, warnings);
+        booleans(config.document(), BOOLEANS, warnings);
+        booleans(config.section("postgresql"), POSTGRESQL_BOOLEANS, warnings);
         Object mode = config.document().get("synchronous_mode");
         if (mode != null
                 && Conversions.bool(mode).isEmpty()
@@ -94,11 +94,11 @@ final class DynamicChecks {
         return value instanceof List<?> list && list.stream().allMatch(Map.class::isInstance);
     }
 
-    private static void booleans(Map<String, Object> section, String at, List<String> keys, List<String> warnings) {
-        for (String key : keys) {
-            Object value = section.get(key);
+    private static void booleans(Map<String, Object> section, List<FlagKey> keys, List<String> warnings) {
+        for (FlagKey key : keys) {
+            Object value = section.get(key.name());
             if (value != null && Conversions.bool(value).isEmpty()) {
-                warnings.add(at + key + " is '" + value + "', neither true nor false; it is not used.");
+                warnings.add(key.path() + " is '" + value + "', neither true nor false; it is not used.");
             }
         }
     }

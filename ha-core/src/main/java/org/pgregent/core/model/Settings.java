@@ -90,8 +90,6 @@ public record Settings(
 
     /** Reads one document; holds the warnings while it does. */
     private static final class Reader {
-        /** Some thirty years. The sum of a few such values still fits into a long of nanoseconds. */
-        private static final long MOST_SECONDS = 1_000_000_000;
 
         private final Map<String, Object> document;
         private final Map<String, Object> postgresql;
@@ -108,10 +106,10 @@ public record Settings(
 
         Settings read() {
             warnings.addAll(DynamicChecks.warnings(config));
-            long loopWait = within("loop_wait", 10, 1, MOST_SECONDS);
+            long loopWait = within(NumberKey.LOOP_WAIT.atLeast(1));
             long retryTimeout =
-                    within("retry_timeout", 10, ttlMin < CONTRACT_SHORTEST_TTL.toSeconds() ? 1 : 3, MOST_SECONDS);
-            long ttl = within("ttl", 30, ttlMin, MOST_SECONDS);
+                    within(NumberKey.RETRY_TIMEOUT.atLeast(ttlMin < CONTRACT_SHORTEST_TTL.toSeconds() ? 1 : 3));
+            long ttl = within(NumberKey.TTL.atLeast(ttlMin));
             if (loopWait + 2 * retryTimeout > ttl) {
                 long askedLoop = loopWait;
                 long askedRetry = retryTimeout;
@@ -130,26 +128,20 @@ public record Settings(
                     Duration.ofSeconds(ttl),
                     Duration.ofSeconds(loopWait),
                     Duration.ofSeconds(retryTimeout),
-                    within("maximum_lag_on_failover", 1_048_576, 0, Long.MAX_VALUE),
-                    Duration.ofSeconds(within(
-                            document.containsKey("primary_start_timeout")
-                                    ? "primary_start_timeout"
-                                    : "master_start_timeout",
-                            300,
-                            0,
-                            MOST_SECONDS)),
-                    Duration.ofSeconds(within(postgresql, "postgresql.pg_ctl_timeout", 60, 0, 86_400)),
-                    bool(document, "pause", false),
-                    bool(document, "failsafe_mode", false),
-                    bool(postgresql, "use_pg_rewind", false),
-                    bool(postgresql, "use_slots", true),
+                    within(NumberKey.MAXIMUM_LAG_ON_FAILOVER),
+                    Duration.ofSeconds(within(orOldName(NumberKey.PRIMARY_START_TIMEOUT))),
+                    Duration.ofSeconds(within(postgresql, NumberKey.PG_CTL_TIMEOUT)),
+                    FlagKey.PAUSE.in(document),
+                    FlagKey.FAILSAFE_MODE.in(document),
+                    FlagKey.USE_PG_REWIND.in(postgresql),
+                    FlagKey.USE_SLOTS.in(postgresql),
                     memberSlotsTtl(),
-                    (int) within("max_timelines_history", 0, 0, Integer.MAX_VALUE),
-                    bool(postgresql, "remove_data_directory_on_rewind_failure", false),
-                    bool(postgresql, "remove_data_directory_on_diverged_timelines", false),
+                    (int) within(NumberKey.MAX_TIMELINES_HISTORY),
+                    FlagKey.REMOVE_ON_REWIND_FAILURE.in(postgresql),
+                    FlagKey.REMOVE_ON_DIVERGED_TIMELINES.in(postgresql),
                     PermanentSlots.of(config),
                     ignoreSlots(),
-                    Duration.ofSeconds(within("primary_race_backoff", 0, 0, MOST_SECONDS)),
+                    Duration.ofSeconds(within(NumberKey.PRIMARY_RACE_BACKOFF)),
                     sync(),
                     DynamicChecks.unsupported(config),
                     postgres(),
@@ -157,27 +149,26 @@ public record Settings(
         }
 
         private SyncSettings sync() {
-            String stopTimeout =
-                    document.containsKey("primary_stop_timeout") ? "primary_stop_timeout" : "master_stop_timeout";
             return new SyncSettings(
                     // A standby cluster has no commits of its own.
                     DynamicChecks.isStandbyCluster(config) ? SyncSettings.Mode.OFF : SyncSettings.Mode.of(config),
-                    bool(document, "synchronous_mode_strict", false),
-                    (int) within("synchronous_node_count", 1, 0, Integer.MAX_VALUE),
-                    within("maximum_lag_on_syncnode", -1, -1, Long.MAX_VALUE),
-                    Optional.of(Duration.ofSeconds(within(stopTimeout, 0, 0, MOST_SECONDS))));
+                    FlagKey.SYNCHRONOUS_MODE_STRICT.in(document),
+                    (int) within(NumberKey.SYNCHRONOUS_NODE_COUNT),
+                    within(NumberKey.MAXIMUM_LAG_ON_SYNCNODE),
+                    Optional.of(Duration.ofSeconds(within(orOldName(NumberKey.PRIMARY_STOP_TIMEOUT)))));
         }
 
         private Duration memberSlotsTtl() {
-            Object value = document.get("member_slots_ttl");
-            if (value == null) {
-                return Duration.ofMinutes(30);
+            NumberKey key = NumberKey.MEMBER_SLOTS_TTL;
+            Object value = document.get(key.name());
+            Optional<Long> seconds = Optional.ofNullable(value)
+                    .flatMap(given -> Conversions.integer(given, "s"))
+                    .filter(s -> s >= key.least() && s <= key.most());
+            if (value != null && seconds.isEmpty()) {
+                warnings.add("%s is '%s', not a time such as 30min; going on with %smin."
+                        .formatted(key.path(), value, key.fallback() / 60));
             }
-            Optional<Long> seconds = Conversions.integer(value, "s").filter(s -> s >= 0 && s <= MOST_SECONDS);
-            if (seconds.isEmpty()) {
-                warnings.add("member_slots_ttl is '" + value + "', not a time such as 30min; going on with 30min.");
-            }
-            return Duration.ofSeconds(seconds.orElse(1800L));
+            return Duration.ofSeconds(seconds.orElse(key.fallback()));
         }
 
         private List<Map<?, ?>> ignoreSlots() {
@@ -213,35 +204,30 @@ public record Settings(
             return new PostgresSettings(parameters, rest, hba);
         }
 
-        private long within(String key, long otherwise, long min, long most) {
-            return within(document, key, otherwise, min, most);
+        private NumberKey orOldName(NumberKey key) {
+            return document.containsKey(key.name()) ? key : key.oldName();
         }
 
-        /** @param key with the name of the section before it, if that is one */
-        private long within(Map<String, Object> section, String key, long otherwise, long min, long most) {
-            Object value = section.get(key.substring(key.indexOf('.') + 1));
+        private long within(NumberKey key) {
+            return within(document, key);
+        }
+
+        private long within(Map<String, Object> section, NumberKey key) {
+            Object value = section.get(key.name());
+            long number = key.in(section);
             if (value == null) {
-                return otherwise;
+                return number;
             }
-            Optional<Long> number = Conversions.integer(value, "");
-            if (number.isEmpty()) {
-                warnings.add(key + " is '" + value + "', not a whole number; going on with " + otherwise + ".");
-                return otherwise;
+            if (Conversions.integer(value, "").isEmpty()) {
+                warnings.add(key.path() + " is '" + value + "', not a whole number; going on with " + number + ".");
+            } else if (number < key.least()) {
+                warnings.add(key.path() + " is " + number + ", the least is " + key.least() + "; going on with that.");
+                return key.least();
+            } else if (number > key.most()) {
+                warnings.add(key.path() + " is " + number + ", the most is " + key.most() + "; going on with that.");
+                return key.most();
             }
-            if (number.get() < min) {
-                warnings.add(key + " is " + number.get() + ", the least is " + min + "; going on with that.");
-                return min;
-            }
-            if (number.get() > most) {
-                warnings.add(key + " is " + number.get() + ", the most is " + most + "; going on with that.");
-                return most;
-            }
-            return number.get();
-        }
-
-        private static boolean bool(Map<String, Object> map, String key, boolean otherwise) {
-            Object value = map.get(key);
-            return value == null ? otherwise : Conversions.bool(value).orElse(otherwise);
+            return number;
         }
     }
 

@@ -16,57 +16,46 @@ public record Tags(Map<String, Object> all) {
 
     /** Given both, the boolean wins over the priority. */
     public boolean noFailover() {
-        Optional<Boolean> said = bool("nofailover");
-        return said.orElseGet(() -> number("failover_priority").map(p -> p <= 0).orElse(false));
+        return FlagKey.NOFAILOVER.givenIn(all).orElseGet(() -> NumberKey.FAILOVER_PRIORITY.in(all) <= 0);
     }
 
     /** With {@code nofailover: false} a node of priority 0 may lead, but stands back behind all others. */
     public long failoverPriority() {
-        return noFailover()
-                ? 0
-                : number("failover_priority").map(p -> Math.max(0, p)).orElse(1L);
+        return noFailover() ? 0 : Math.max(0, NumberKey.FAILOVER_PRIORITY.in(all));
     }
 
     /** Given both, the boolean wins over the priority. */
     public boolean noSync() {
-        return bool("nosync").orElseGet(() -> syncPriority() <= 0);
+        return FlagKey.NOSYNC.givenIn(all).orElseGet(() -> syncPriority() <= 0);
     }
 
     public long syncPriority() {
-        return number("sync_priority").orElse(1L);
+        return NumberKey.SYNC_PRIORITY.in(all);
     }
 
     /** As a node publishes them while it cannot be a synchronous standby. */
     public Tags withNoSync() {
         Map<String, Object> more = new LinkedHashMap<>(all);
-        more.put("nosync", true);
-        more.put("sync_priority", 0);
+        more.put(FlagKey.NOSYNC.name(), true);
+        more.put(NumberKey.SYNC_PRIORITY.name(), 0);
         return new Tags(more);
     }
 
     public boolean noLoadBalance() {
-        return bool("noloadbalance").orElse(false);
+        return FlagKey.NOLOADBALANCE.in(all);
     }
 
     public boolean cloneFrom() {
-        return bool("clonefrom").orElse(false);
+        return FlagKey.CLONEFROM.in(all);
     }
 
     public boolean noStream() {
-        return bool("nostream").orElse(false);
+        return FlagKey.NOSTREAM.in(all);
     }
 
     public Optional<String> replicateFrom() {
         return Optional.ofNullable(all.get("replicatefrom"))
                 .map(Object::toString)
                 .filter(s -> !s.isEmpty());
-    }
-
-    private Optional<Boolean> bool(String name) {
-        return Optional.ofNullable(all.get(name)).flatMap(Conversions::bool);
-    }
-
-    private Optional<Long> number(String name) {
-        return Optional.ofNullable(all.get(name)).flatMap(value -> Conversions.integer(value, ""));
     }
 }

@@ -156,9 +156,10 @@ final class ConfigCommands {
     int printEffective() throws ConfigException {
         Document document = ConfigSource.read(file, environment);
         if (WitnessConfig.isAskedFor(document.values())) {
-            WitnessConfig.parse(document, catalogs.of(document));
+            ProviderCatalog stores = catalogs.of(document);
+            WitnessConfig.parse(document, stores);
             out.println("# A witness: it keeps a server of the quorum and has no PostgreSQL.");
-            out.print(EffectiveConfig.local(document, Map.of()));
+            out.print(EffectiveConfig.local(document, Map.of(), stores));
             return 0;
         }
         ProviderCatalog catalog = catalogs.of(document);
@@ -177,7 +178,7 @@ final class ConfigCommands {
         if (!idle.isEmpty()) {
             out.println("# Written, but without effect: " + String.join(", ", idle));
         }
-        out.print(EffectiveConfig.local(holding, clusters, worked(config)));
+        out.print(EffectiveConfig.local(holding, clusters, worked(config), catalog));
         out.println("---");
         out.println(
                 "# The cluster: as last seen by this node (" + origin + "). While it runs, what the store says wins.");

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.Set;
+import org.pgregent.core.model.NumberKey;
 import org.pgregent.launcher.config.Address;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.pg.process.UnixSocketFactory;
@@ -99,9 +100,8 @@ final class GeneratedConfig {
         document.put("restapi", Map.of("listen", address + ":8008", "connect_address", address + ":8008"));
         document.put("etcd3", Map.of("hosts", List.of(FIXME)));
         Map<String, Object> dcs = new LinkedHashMap<>();
-        dcs.put("ttl", 30);
-        dcs.put("loop_wait", 10);
-        dcs.put("retry_timeout", 10);
+        List.of(NumberKey.TTL, NumberKey.LOOP_WAIT, NumberKey.RETRY_TIMEOUT)
+                .forEach(timer -> dcs.put(timer.name(), timer.fallback()));
         dcs.put("postgresql", ordered("use_pg_rewind", true, "parameters", shared));
         document.put("bootstrap", Map.of("dcs", dcs));
         document.put("postgresql", postgresql(data, local));

@@ -326,9 +326,9 @@ class ConfigCommandsTest {
     }
 
     @Test
-    void aWitnessHasNothingOfPostgres() {
+    void aWitnessHasNothingOfPostgres() throws ConfigException {
         Document witness = Document.of(Map.of("scope", "main", "regent", Map.of("witness", true)), "n.yml");
-        assertThat(EffectiveConfig.local(witness, Map.of()))
+        assertThat(EffectiveConfig.local(witness, Map.of(), ProviderCatalog.onClassPath()))
                 .contains("witness: true  # n.yml\n", "level: INFO  # default\n")
                 .doesNotContain("postgresql", "restapi", "tags", "use_slots");
     }

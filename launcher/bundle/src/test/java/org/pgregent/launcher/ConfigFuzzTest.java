@@ -89,7 +89,7 @@ class ConfigFuzzTest {
             Document document = ConfigSource.read(Optional.empty(), environment);
             LauncherConfig.check(document, catalog).forEach(problem -> said.add(problem.marked()));
             if (++inputs % SLOW == 0) {
-                said.add(EffectiveConfig.local(document, Map.of()));
+                said.add(EffectiveConfig.local(document, Map.of(), catalog));
                 HostCheck.of(withoutStores(document), false).forEach(problem -> said.add(problem.marked()));
             }
             ConfigDiff diff = ConfigDiff.between(good, document);

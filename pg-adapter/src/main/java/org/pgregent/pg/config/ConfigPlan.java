@@ -10,7 +10,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
-import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.pg.config.ConfigCheck.Complaint;
 import org.pgregent.pg.config.PgConfig.Credentials;
@@ -162,10 +162,7 @@ public record ConfigPlan(
                             config.name().value(),
                             Optional.of(config.folders().pgpass().toString()),
                             major));
-            boolean useSlots = Optional.ofNullable(settings.dynamic().get("use_slots"))
-                    .flatMap(Conversions::bool)
-                    .orElse(true);
-            if (useSlots) {
+            if (FlagKey.USE_SLOTS.in(settings.dynamic())) {
                 lines.put("primary_slot_name", config.name().slotName());
             }
         });

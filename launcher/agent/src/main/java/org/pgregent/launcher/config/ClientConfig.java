@@ -18,9 +18,6 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
  */
 public final class ClientConfig {
 
-    private static final List<String> STORES =
-            List.of("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper");
-
     /** Nothing is ever put on a lease by a visitor; this only sets how long a connection may stay silent. */
     private static final Duration TTL = Duration.ofSeconds(20);
 
@@ -47,7 +44,7 @@ public final class ClientConfig {
     private static Document at(String url, Document document) throws ConfigException {
         StoreUrl store = StoreUrl.parse(url);
         Document changed = document;
-        for (String section : STORES) {
+        for (String section : StoreKeys.SECTIONS) {
             changed = changed.without(List.of(section));
         }
         changed = changed.with(Map.of(store.scheme(), store.settings()), "--dcs-url");
@@ -100,7 +97,7 @@ public final class ClientConfig {
         Optional<LauncherConfig.Store> store =
                 LauncherConfig.store(new Section("", document.values(), problems), catalog, problems);
         if (store.isEmpty()) {
-            boolean none = STORES.stream().noneMatch(document.values()::containsKey);
+            boolean none = StoreKeys.SECTIONS.stream().noneMatch(document.values()::containsKey);
             throw none ? new ConfigException(NO_STORE + catalog.sections()) : new ConfigException(problems);
         }
         // Visitors keep nothing: the folder is never made.

@@ -5,15 +5,14 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.dataformat.yaml.YAMLFactory;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
+import org.pgregent.core.model.FlagKey;
+import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /** What holds in the end: what was written and has an effect, and under it the defaults; each value with where it came from, no secret shown. */
 public final class EffectiveConfig {
 
     private static final ObjectMapper YAML = new ObjectMapper(new YAMLFactory());
-    private static final Set<String> STORES =
-            Set.of("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper", "citus");
 
     private static final String POSTGRESQL = "postgresql";
 
@@ -46,8 +45,8 @@ public final class EffectiveConfig {
     }
 
     /** @param worked defaults that depend on other values, by path */
-    public static String local(Document document, Map<String, String> worked) {
-        return local(document, Document.EMPTY, worked);
+    public static String local(Document document, Map<String, String> worked, ProviderCatalog catalog) {
+        return local(document, Document.EMPTY, worked, catalog);
     }
 
     /**
@@ -55,8 +54,9 @@ public final class EffectiveConfig {
      *
      * @param clusters whose section {@code postgresql} holds where the node has nothing of its own
      */
-    public static String local(Document document, Document clusters, Map<String, String> worked) {
-        Document all = defaults(document, worked);
+    public static String local(
+            Document document, Document clusters, Map<String, String> worked, ProviderCatalog catalog) {
+        Document all = defaults(document, worked, catalog);
         if (clusters.values().get(POSTGRESQL) instanceof Map<?, ?> section) {
             for (Map.Entry<String, Object> entry : Document.strings(section).entrySet()) {
                 List<String> path = List.of(POSTGRESQL, entry.getKey());
@@ -77,7 +77,7 @@ public final class EffectiveConfig {
         Document all = Document.EMPTY;
         for (Key key : Schema.dynamic().keys()) {
             if (key.use() == Key.Use.USED && !key.path().startsWith(POSTGRESQL + ".")) {
-                all = withDefault(all, key, Map.of());
+                all = withDefault(all, key, key.fallback(), Map.of());
             }
         }
         for (Map.Entry<String, Object> entry :
@@ -87,21 +87,21 @@ public final class EffectiveConfig {
         return text(all);
     }
 
-    private static Document defaults(Document document, Map<String, String> worked) {
+    private static Document defaults(Document document, Map<String, String> worked, ProviderCatalog catalog) {
         boolean witness = !document.values().containsKey(POSTGRESQL);
         Document all = Document.EMPTY;
         for (Key key : Schema.local().keys()) {
-            String section = key.path().split("\\.")[0];
+            String section = key.section();
             boolean used = key.use() == Key.Use.USED || key.use() == Key.Use.REFUSED;
-            boolean optional = STORES.contains(section) || witness && OF_POSTGRES.contains(section);
+            boolean optional = StoreKeys.SECTIONS.contains(section) || witness && OF_POSTGRES.contains(section);
             if (used
                     && !(optional && !document.values().containsKey(section))
                     && !key.path().startsWith("bootstrap.")) {
-                all = withDefault(all, key, worked);
+                all = withDefault(all, key, key.fallbackIn(catalog), worked);
             }
         }
-        Optional<Key> slots = Schema.dynamic().find(POSTGRESQL + ".use_slots");
-        return witness || slots.isEmpty() ? all : withDefault(all, slots.get(), worked);
+        Key slots = Schema.dynamic().key(FlagKey.USE_SLOTS.path());
+        return witness ? all : withDefault(all, slots, slots.fallback(), worked);
     }
 
     private static String text(Document document) {
@@ -109,21 +109,21 @@ public final class EffectiveConfig {
                 .orElse(""));
     }
 
-    private static Document withDefault(Document all, Key key, Map<String, String> worked) {
+    private static Document withDefault(Document all, Key key, String fallback, Map<String, String> worked) {
         List<String> path = List.of(key.path().split("\\."));
         String other = worked.getOrDefault(key.path(), "");
         if (!other.isEmpty()) {
             return all.with(path, other, "default: " + key.usually());
         }
-        return key.fallback().isEmpty() ? all : all.with(path, typed(key), "default");
+        return fallback.isEmpty() ? all : all.with(path, typed(key, fallback), "default");
     }
 
-    private static Object typed(Key key) {
+    private static Object typed(Key key, String fallback) {
         if (key.kind() == Kind.TEXT || key.kind() == Kind.ANY) {
-            return key.fallback();
+            return fallback;
         }
         try {
-            return YAML.readValue(key.fallback(), Object.class);
+            return YAML.readValue(fallback, Object.class);
         } catch (JsonProcessingException e) {
             throw new IllegalStateException("the default of " + key.path() + " is no YAML", e);
         }

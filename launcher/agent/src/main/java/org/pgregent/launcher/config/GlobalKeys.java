@@ -8,6 +8,8 @@ import static org.pgregent.launcher.config.Key.whole;
 
 import java.util.List;
 import java.util.stream.Stream;
+import org.pgregent.core.model.FlagKey;
+import org.pgregent.core.model.NumberKey;
 import org.pgregent.launcher.config.Key.Draft;
 
 /** The top level, and the sections that belong to neither PostgreSQL, the REST interface nor a store. */
@@ -160,32 +162,18 @@ final class GlobalKeys {
         return List.of(
                 key(Kind.SECTION, "tags", "what this node is fit for; further names are published as they are")
                         .reloads(),
-                flag("tags.nofailover", "never become leader").or(false).reloads(),
-                whole(
-                                "tags.failover_priority",
-                                Integer.MIN_VALUE,
-                                Integer.MAX_VALUE,
-                                "of equal ones the higher leads; 0: never")
-                        .or(1)
+                Key.of(FlagKey.NOFAILOVER, "never become leader").reloads(),
+                Key.of(NumberKey.FAILOVER_PRIORITY, "of equal ones the higher leads; 0: never")
                         .reloads(),
-                flag("tags.noloadbalance", "answer 503 to the health checks of replicas")
-                        .or(false)
+                Key.of(FlagKey.NOLOADBALANCE, "answer 503 to the health checks of replicas")
                         .reloads(),
-                flag("tags.clonefrom", "others should be cloned from this one")
-                        .or(false)
+                Key.of(FlagKey.CLONEFROM, "others should be cloned from this one")
                         .reloads(),
-                flag("tags.nosync", "never be a synchronous standby").or(false).reloads(),
-                whole(
-                                "tags.sync_priority",
-                                Integer.MIN_VALUE,
-                                Integer.MAX_VALUE,
-                                "a higher one is preferred as synchronous standby; 0: never")
-                        .or(1)
+                Key.of(FlagKey.NOSYNC, "never be a synchronous standby").reloads(),
+                Key.of(NumberKey.SYNC_PRIORITY, "a higher one is preferred as synchronous standby; 0: never")
                         .reloads(),
                 text("tags.replicatefrom", "stream from this member").reloads(),
-                flag("tags.nostream", "no streaming, only restore_command")
-                        .or(false)
-                        .reloads());
+                Key.of(FlagKey.NOSTREAM, "no streaming, only restore_command").reloads());
     }
 
     private static List<Draft> citus() {

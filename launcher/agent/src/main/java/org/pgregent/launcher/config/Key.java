@@ -3,12 +3,12 @@ package org.pgregent.launcher.config;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
-import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.FlagKey;
+import org.pgregent.core.model.NumberKey;
+import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
  * One key of the configuration: all that reading, checking, printing and the reference know of it.
@@ -42,9 +42,6 @@ public record Key(
         List<String> choices,
         List<String> variables) {
 
-    /** The core reads the cluster's configuration, so the defaults of those keys are taken from it. */
-    static final Settings CORE_DEFAULTS = Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL);
-
     /** What SIGHUP does with a changed value. */
     public enum Reload {
         /** It takes effect at once. */
@@ -76,6 +73,19 @@ public record Key(
         return path.substring(path.lastIndexOf('.') + 1);
     }
 
+    /** The first part of the path. */
+    String section() {
+        return path.split("\\.")[0];
+    }
+
+    /** As {@link #fallback()}, but also for a key of a store: its provider has the default. */
+    public String fallbackIn(ProviderCatalog catalog) {
+        return catalog.forSection(section())
+                .map(store -> store.defaults().get(name()))
+                .map(String::valueOf)
+                .orElse(fallback);
+    }
+
     /** Empty if the value is not a whole number within the limits. */
     Optional<Long> whole(Object value) {
         return Conversions.integer(value, "").filter(n -> n >= least && n <= most);
@@ -94,6 +104,18 @@ public record Key(
 
     static Draft flag(String path, String meaning) {
         return new Draft(path, Kind.FLAG, meaning);
+    }
+
+    static Draft of(NumberKey key, String meaning) {
+        return whole(key.path(), key.least(), key.most(), meaning).or(key.fallback());
+    }
+
+    static Draft of(FlagKey key, String meaning) {
+        return flag(key.path(), meaning).or(key.fallback());
+    }
+
+    static Draft oldName(NumberKey key) {
+        return whole(key.oldName().path(), key.least(), key.most(), "old name of " + key.path());
     }
 
     static Draft key(Kind kind, String path, String meaning) {

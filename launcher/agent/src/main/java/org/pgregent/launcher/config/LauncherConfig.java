@@ -48,7 +48,7 @@ public record LauncherConfig(
             Set.of("parameters", "pg_hba", "pg_ident", "recovery_conf", "custom_conf");
 
     private static final List<String> OVER_THE_CLUSTERS =
-            PostgresKeys.names(PostgresKeys.shared("postgresql"), key -> !IN_PG_CONFIG.contains(key.name()));
+            PostgresKeys.names(PostgresKeys.shared(), key -> !IN_PG_CONFIG.contains(key.name()));
 
     private static final String RESERVED_NAME = StandbyNames.PLACEHOLDER;
 

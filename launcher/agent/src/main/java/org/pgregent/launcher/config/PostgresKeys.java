@@ -1,11 +1,9 @@
 package org.pgregent.launcher.config;
 
-import static org.pgregent.launcher.config.Key.CORE_DEFAULTS;
 import static org.pgregent.launcher.config.Key.flag;
 import static org.pgregent.launcher.config.Key.key;
 import static org.pgregent.launcher.config.Key.reloading;
 import static org.pgregent.launcher.config.Key.text;
-import static org.pgregent.launcher.config.Key.whole;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -13,6 +11,8 @@ import java.util.Locale;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.pgregent.core.model.FlagKey;
+import org.pgregent.core.model.NumberKey;
 import org.pgregent.launcher.config.Key.Draft;
 
 /** The section {@code postgresql}. What the cluster's configuration may set of it too is {@link #shared}. */
@@ -20,7 +20,7 @@ final class PostgresKeys {
 
     private static final List<String> ROLES = List.of("primary", "replica", "standby_leader");
 
-    static final List<Key> ALL = Stream.of(place(), underTheNodes(), users(), shared("postgresql"), old())
+    static final List<Key> ALL = Stream.of(place(), underTheNodes(), users(), shared(), old())
             .flatMap(List::stream)
             .map(Draft::build)
             .toList();
@@ -130,48 +130,48 @@ final class PostgresKeys {
     }
 
     /** What a node's file and the cluster's configuration both may set. */
-    static List<Draft> shared(String parent) {
+    static List<Draft> shared() {
         List<Draft> drafts = new ArrayList<>();
         drafts.add(key(
                         Kind.MAP,
-                        "parameters",
+                        "postgresql.parameters",
                         "parameters of PostgreSQL; those the agent controls count only in the"
                                 + " cluster's configuration")
                 .reloads());
-        drafts.add(key(Kind.LIST, "pg_hba", "whole content of pg_hba.conf").reloads());
-        drafts.add(key(Kind.LIST, "pg_ident", "whole content of pg_ident.conf").reloads());
+        drafts.add(key(Kind.LIST, "postgresql.pg_hba", "whole content of pg_hba.conf")
+                .reloads());
+        drafts.add(key(Kind.LIST, "postgresql.pg_ident", "whole content of pg_ident.conf")
+                .reloads());
         for (String role : ROLES) {
             UnaryOperator<Draft> use = draft -> role.equals("standby_leader")
                     ? draft.none("standby clusters come with a later version, so no node has this role")
                     : draft.reloads();
-            drafts.add(use.apply(key(Kind.MAP, "parameters_" + role, "over parameters in that role")));
-            drafts.add(use.apply(key(Kind.LIST, "pg_hba_" + role, "in place of pg_hba in that role")));
-            drafts.add(use.apply(key(Kind.LIST, "pg_ident_" + role, "in place of pg_ident in that role")));
+            drafts.add(use.apply(key(Kind.MAP, "postgresql.parameters_" + role, "over parameters in that role")));
+            drafts.add(use.apply(key(Kind.LIST, "postgresql.pg_hba_" + role, "in place of pg_hba in that role")));
+            drafts.add(use.apply(key(Kind.LIST, "postgresql.pg_ident_" + role, "in place of pg_ident in that role")));
         }
         drafts.addAll(reloading(
-                key(Kind.MAP, "recovery_conf", "settings of a standby, such as restore_command"),
-                text("custom_conf", "file included in place of postgresql.base.conf"),
-                key(Kind.MAP, "callbacks", "commands on_start, on_stop, on_restart, on_reload, on_role_change"),
-                key(Kind.LIST, "create_replica_methods", "ways to clone, in order")
+                key(Kind.MAP, "postgresql.recovery_conf", "settings of a standby, such as restore_command"),
+                text("postgresql.custom_conf", "file included in place of postgresql.base.conf"),
+                key(
+                        Kind.MAP,
+                        "postgresql.callbacks",
+                        "commands on_start, on_stop, on_restart, on_reload, on_role_change"),
+                key(Kind.LIST, "postgresql.create_replica_methods", "ways to clone, in order")
                         .usually("basebackup alone"),
-                key(Kind.LIST, "create_replica_method", "old name of create_replica_methods"),
-                key(Kind.OPTIONS, "basebackup", "options of pg_basebackup"),
-                key(Kind.OPTIONS, "rewind", "options of pg_rewind"),
-                whole(
-                                "pg_ctl_timeout",
-                                0,
-                                86_400,
-                                "seconds to wait for a replica's start; it goes on starting after them")
-                        .or(CORE_DEFAULTS.replicaStartTimeout().toSeconds()),
-                flag("use_pg_rewind", "bring an old primary back with pg_rewind")
-                        .or(CORE_DEFAULTS.usePgRewind()),
-                flag("remove_data_directory_on_rewind_failure", "clone again when pg_rewind failed")
-                        .or(CORE_DEFAULTS.removeDataOnRewindFailure()),
-                flag("remove_data_directory_on_diverged_timelines", "clone again when pg_rewind is not possible")
-                        .or(CORE_DEFAULTS.removeDataOnDivergence()),
-                text("pre_promote", "command run before a promotion; if it fails, another node leads"),
-                text("before_stop", "command run before PostgreSQL is stopped, while the lease leaves time for it")));
-        drafts.forEach(draft -> draft.below(parent));
+                key(Kind.LIST, "postgresql.create_replica_method", "old name of create_replica_methods"),
+                key(Kind.OPTIONS, "postgresql.basebackup", "options of pg_basebackup"),
+                key(Kind.OPTIONS, "postgresql.rewind", "options of pg_rewind"),
+                Key.of(
+                        NumberKey.PG_CTL_TIMEOUT,
+                        "seconds to wait for a replica's start; it goes on starting after them"),
+                Key.of(FlagKey.USE_PG_REWIND, "bring an old primary back with pg_rewind"),
+                Key.of(FlagKey.REMOVE_ON_REWIND_FAILURE, "clone again when pg_rewind failed"),
+                Key.of(FlagKey.REMOVE_ON_DIVERGED_TIMELINES, "clone again when pg_rewind is not possible"),
+                text("postgresql.pre_promote", "command run before a promotion; if it fails, another node leads"),
+                text(
+                        "postgresql.before_stop",
+                        "command run before PostgreSQL is stopped, while the lease leaves time for it")));
         return drafts;
     }
 

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.NumberKey;
 
 /** Holds a document against the schema: names, shapes, ranges, and what this version cannot do. */
 public final class SchemaCheck {
@@ -170,7 +171,7 @@ public final class SchemaCheck {
 
     private static String range(Key key) {
         boolean least = key.least() != Long.MIN_VALUE && key.least() != Integer.MIN_VALUE;
-        boolean most = key.most() != Long.MAX_VALUE && key.most() != Integer.MAX_VALUE;
+        boolean most = key.most() < NumberKey.MOST_SECONDS;
         return key.kind() != Kind.WHOLE
                 ? ""
                 : least && most

@@ -7,6 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.pgregent.core.model.Conversions;
 
 /**
@@ -33,7 +34,7 @@ public final class Section {
     }
 
     boolean has(String key) {
-        return values.get(key) != null;
+        return described(key) != null;
     }
 
     /** The mapping below the key; an empty one if there is none. */
@@ -51,7 +52,7 @@ public final class Section {
 
     /** A text; empty counts as absent. */
     Optional<String> text(String key) {
-        Object value = values.get(key);
+        Object value = described(key);
         if (value instanceof Map || value instanceof List) {
             wrongKind(key, Kind.TEXT);
             return Optional.empty();
@@ -119,7 +120,7 @@ public final class Section {
     }
 
     List<String> lines(String key) {
-        Object value = values.get(key);
+        Object value = described(key);
         if (value == null) {
             return List.of();
         }
@@ -141,6 +142,15 @@ public final class Section {
             }
         });
         return texts;
+    }
+
+    /** Throws if a reader asks for a name that the schema lacks. Below {@code bootstrap} the user names the sections. */
+    private @Nullable Object described(String key) {
+        Schema schema = Schema.local();
+        if ((path.isEmpty() || schema.isSection(path)) && !path.startsWith("bootstrap.") && !schema.knows(at(key))) {
+            throw new IllegalArgumentException("not described: " + at(key));
+        }
+        return values.get(key);
     }
 
     private void wrongKind(String key, Kind wanted) {

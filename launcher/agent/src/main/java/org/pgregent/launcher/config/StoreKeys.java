@@ -8,10 +8,15 @@ import static org.pgregent.launcher.config.Key.whole;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.launcher.config.Key.Draft;
 
-/** The sections of the stores. Whether a value makes sense is for the store's own module to say; here are names and shapes. */
+/**
+ * The sections of the stores: names, shapes, variables and secrets, which are needed before a store is loaded. The defaults, and
+ * whether a value makes sense, are for the store's own module to say.
+ */
 final class StoreKeys {
 
     static final List<Key> ALL = Stream.of(consul(), etcd("etcd"), etcd("etcd3"), zookeeper(), others())
@@ -19,41 +24,34 @@ final class StoreKeys {
             .map(Draft::build)
             .toList();
 
+    static final Set<String> SECTIONS = ALL.stream().map(Key::section).collect(Collectors.toUnmodifiableSet());
+
     private StoreKeys() {}
 
     private static List<Draft> consul() {
         return List.of(
                 text("consul.host", "host, or host:port, of the local Consul agent")
-                        .or("127.0.0.1:8500")
                         .env(),
-                whole("consul.port", 1, 65_535, "its port").or(8500).env(),
+                whole("consul.port", 1, 65_535, "its port").env(),
                 text("consul.url", "both, as http(s)://host:port").env(),
-                text("consul.scheme", "http or https")
-                        .or("http")
-                        .oneOf("http", "https")
-                        .env(),
+                text("consul.scheme", "http or https").oneOf("http", "https").env(),
                 text("consul.token", "ACL token").secret().env(),
-                flag("consul.verify", "verify its certificate").or(true).env(),
+                flag("consul.verify", "verify its certificate").env(),
                 text("consul.cacert", "certificates that may sign it").env(),
                 text("consul.cert", "own certificate").env(),
                 text("consul.key", "its key").env(),
                 text("consul.key_password", "the key's password").secret(),
                 text("consul.dc", "datacenter").env(),
                 text("consul.consistency", "of reads that wait for a change")
-                        .or("default")
                         .oneOf("default", "consistent", "stale")
                         .env(),
                 key(Kind.TEXTS, "consul.checks", "health checks the session ends with")
                         .none("a check that fails would free the leader key while a primary may still write")
                         .env(),
-                flag("consul.register_service", "list this node as a service")
-                        .or(false)
-                        .env(),
+                flag("consul.register_service", "list this node as a service").env(),
                 key(Kind.TEXTS, "consul.service_tags", "further tags of the service")
                         .env(),
-                text("consul.service_check_interval", "how often Consul asks")
-                        .or("5s")
-                        .env(),
+                text("consul.service_check_interval", "how often Consul asks").env(),
                 text("consul.service_check_tls_server_name", "name it expects in the certificate")
                         .env());
     }
@@ -62,14 +60,13 @@ final class StoreKeys {
         List<Draft> drafts = new ArrayList<>(List.of(
                 text("host", "host, or host:port, of one server"),
                 key(Kind.TEXTS, "hosts", "several of them"),
-                whole("port", 1, 65_535, "port of those that name none").or(2379),
+                whole("port", 1, 65_535, "port of those that name none"),
                 text("url", "one server as http(s)://user:password@host:port"),
                 text("proxy", "the same for a proxy"),
-                flag("use_proxies", "the hosts are proxies: do not ask them for members")
-                        .or(false),
+                flag("use_proxies", "the hosts are proxies: do not ask them for members"),
                 text("srv", "domain whose SRV records name the servers"),
                 text("srv_suffix", "appended to the name of the service"),
-                text("protocol", "http or https").or("http").oneOf("http", "https"),
+                text("protocol", "http or https").oneOf("http", "https"),
                 text("username", "user"),
                 text("password", "its password").secret(),
                 text("cacert", "certificates that may sign a server's"),
@@ -84,22 +81,19 @@ final class StoreKeys {
     private static List<Draft> zookeeper() {
         return List.of(
                 key(Kind.TEXTS, "zookeeper.hosts", "servers as host:port").env(),
-                flag("zookeeper.use_ssl", "encrypt").or(false).env(),
+                flag("zookeeper.use_ssl", "encrypt").env(),
                 text("zookeeper.cacert", "certificates that may sign a server's")
                         .env(),
                 text("zookeeper.cert", "own certificate").env(),
                 text("zookeeper.key", "its key").env(),
                 text("zookeeper.key_password", "the key's password").secret().env(),
-                flag("zookeeper.verify", "verify the servers' certificates")
-                        .or(true)
-                        .env(),
+                flag("zookeeper.verify", "verify the servers' certificates").env(),
                 key(Kind.MAP, "zookeeper.set_acls", "who may do what: principal to list of permissions")
                         .env(),
                 key(Kind.MAP, "zookeeper.auth_data", "credential by scheme")
                         .secret()
                         .env(),
-                whole("zookeeper.tick_time", 1, 60_000, "the servers' tickTime in milliseconds")
-                        .or(2000),
+                whole("zookeeper.tick_time", 1, Integer.MAX_VALUE, "the servers' tickTime in milliseconds"),
                 key(Kind.SECTION, "zookeeper.exhibitor", "old place of the section exhibitor"),
                 key(
                         Kind.MAP,

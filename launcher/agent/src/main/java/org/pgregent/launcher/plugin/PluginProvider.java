@@ -3,6 +3,7 @@ package org.pgregent.launcher.plugin;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashSet;
+import java.util.Map;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -40,6 +41,11 @@ final class PluginProvider implements DcsProvider {
     @Override
     public Duration shortestTtl() {
         return shortestTtl;
+    }
+
+    @Override
+    public Map<String, Object> defaults() {
+        return context.run(plugin::defaults);
     }
 
     @Override

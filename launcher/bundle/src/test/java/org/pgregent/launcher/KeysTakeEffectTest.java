@@ -2,18 +2,12 @@ package org.pgregent.launcher;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.dataformat.yaml.YAMLFactory;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.Settings;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.Document;
 import org.pgregent.launcher.config.Key;
@@ -23,13 +17,8 @@ import org.pgregent.launcher.config.Schema;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
-/**
- * Compares the schema with the settings records: a key that counts as used must change a record,
- * and one that is said to have no effect must not.
- */
-class SchemaTruthTest {
-
-    private static final ObjectMapper YAML = new ObjectMapper(new YAMLFactory());
+/** A key that counts as used must change what is read, and one that is said to have no effect must not. */
+class KeysTakeEffectTest {
 
     private static final Document LEAST = Document.of(
             Map.of(
@@ -100,7 +89,7 @@ class SchemaTruthTest {
 
     private final ProviderCatalog catalog = ProviderCatalog.of(List.of(new StubProvider("zookeeper")));
 
-    SchemaTruthTest() throws ConfigException {}
+    KeysTakeEffectTest() throws ConfigException {}
 
     private static Stream<Key> local() {
         return Schema.local().keys().stream()
@@ -133,12 +122,6 @@ class SchemaTruthTest {
 
     private static Document with(Key key, Object value) {
         return LEAST.with(List.of(key.path().split("\\.")), value, "test");
-    }
-
-    private static Object fallback(Key key) throws JsonProcessingException {
-        return key.kind() == Kind.TEXT || key.kind() == Kind.ANY
-                ? key.fallback()
-                : YAML.readValue(key.fallback(), Object.class);
     }
 
     /** A value other than the default. */
@@ -211,17 +194,5 @@ class SchemaTruthTest {
             }
         }
         assertThat(busy).as("keys said to have no effect that have one").isEmpty();
-    }
-
-    @Test
-    void theDefaultsOfTheClustersConfigurationAreThoseOfTheSettings() throws Exception {
-        Duration shortest = Settings.CONTRACT_SHORTEST_TTL;
-        Settings none = Settings.from(new DynamicConfig(Map.of()), shortest);
-        for (Key key : Schema.dynamic().keys()) {
-            if (!key.fallback().isEmpty() && !key.path().startsWith("postgresql.")) {
-                Settings given = Settings.from(new DynamicConfig(Map.of(key.path(), fallback(key))), shortest);
-                assertThat(given).as(key.path()).isEqualTo(none);
-            }
-        }
     }
 }

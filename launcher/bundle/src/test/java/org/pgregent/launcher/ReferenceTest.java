@@ -1,4 +1,4 @@
-package org.pgregent.launcher.config;
+package org.pgregent.launcher;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -7,6 +7,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
  * Checks that the reference of the configuration matches the schema. After a change run {@code bin/write-reference}, which runs
@@ -17,8 +19,8 @@ class ReferenceTest {
     private static final Path FILE = Path.of("..", "..", "docs", "configuration.md");
 
     @Test
-    void theReferenceIsUpToDate() throws IOException {
-        String now = Reference.markdown();
+    void theReferenceIsUpToDate() throws IOException, ConfigException {
+        String now = new Reference(ProviderCatalog.onClassPath()).markdown();
         if (Boolean.getBoolean("rewrite")) {
             Files.writeString(FILE, now);
         }

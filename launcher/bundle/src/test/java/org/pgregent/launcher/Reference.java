@@ -1,10 +1,13 @@
-package org.pgregent.launcher.config;
+package org.pgregent.launcher;
 
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
+import org.pgregent.launcher.config.Key;
+import org.pgregent.launcher.config.Schema;
+import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /** Writes the reference of the configuration from the schema. */
 final class Reference {
@@ -82,9 +85,13 @@ final class Reference {
             slots are dropped, and no permanent slot is created.
             """;
 
-    private Reference() {}
+    private final ProviderCatalog stores;
 
-    static String markdown() {
+    Reference(ProviderCatalog stores) {
+        this.stores = stores;
+    }
+
+    String markdown() {
         StringBuilder text = new StringBuilder(HEAD);
         Map<String, List<Key>> bySection = Schema.local().keys().stream()
                 .filter(key -> !key.path().startsWith("bootstrap.dcs."))
@@ -116,7 +123,7 @@ final class Reference {
         return top ? "" : dot < 0 ? key.path() : key.path().substring(0, dot);
     }
 
-    private static void table(List<Key> keys, String section, StringBuilder text) {
+    private void table(List<Key> keys, String section, StringBuilder text) {
         text.append("| Key | Shape | Default | SIGHUP | Meaning | Variable |\n| --- | --- | --- | --- | --- | --- |\n");
         for (Key key : keys) {
             text.append("| `")
@@ -156,11 +163,12 @@ final class Reference {
         return String.join(", ", words);
     }
 
-    private static String fallback(Key key) {
+    private String fallback(Key key) {
         if (!key.usually().isEmpty()) {
             return key.usually();
         }
-        return key.fallback().isEmpty() ? "" : "`" + key.fallback() + "`";
+        String fallback = key.fallbackIn(stores);
+        return fallback.isEmpty() ? "" : "`" + fallback + "`";
     }
 
     private static String meaning(Key key) {
