@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.ConfigSource;
 import org.pgregent.launcher.config.Document;
@@ -23,7 +24,6 @@ import org.pgregent.launcher.config.OwnSection;
 import org.pgregent.launcher.config.Section;
 import org.pgregent.launcher.config.Variables;
 import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.rest.RestJson;
 import org.pgregent.launcher.security.AsUser;
 import org.pgregent.launcher.security.Ownership;
 
@@ -78,9 +78,9 @@ final class Staging {
         makeFolders(user);
         Path stage = own.stateDir().resolve("program");
         Path file = stage.resolve("config.yml");
-        write(user, file, RestJson.write(document.values()).getBytes(StandardCharsets.UTF_8));
+        write(user, file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
         Path kept = stage.resolve("variables.json");
-        write(user, kept, RestJson.write(variables).getBytes(StandardCharsets.UTF_8));
+        write(user, kept, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
         List<String> places = new ArrayList<>();
         for (String place : Jvm.ownClassPath().split(":")) {
             places.add(readable(user, Path.of(place).toAbsolutePath(), stage).toString());
@@ -121,7 +121,7 @@ final class Staging {
     static Map<String, String> variables(Path kept) throws ConfigException {
         try {
             Map<String, String> variables = new TreeMap<>();
-            RestJson.object(Files.readString(kept))
+            Json.object(Files.readString(kept))
                     .orElse(Map.of())
                     .forEach((name, value) -> variables.put(name, String.valueOf(value)));
             return variables;

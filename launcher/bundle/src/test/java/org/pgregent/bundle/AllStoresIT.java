@@ -19,10 +19,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.consul.ConsulServer;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.FreePorts;
-import org.pgregent.launcher.rest.RestJson;
 
 /**
  * Runs the clients of all stores, ZooKeeper's server and Jetty in one process, from the one jar: on the Java version of this
@@ -117,7 +117,7 @@ class AllStoresIT {
     }
 
     private void useAll(Path javaHome) throws Exception {
-        Path settings = Files.writeString(folder.resolve("stores.json"), RestJson.write(stores));
+        Path settings = Files.writeString(folder.resolve("stores.json"), Json.spaced(stores));
         Path log = folder.resolve("all.log");
         Path ownClasses = Path.of(AllStoresMain.class
                 .getProtectionDomain()

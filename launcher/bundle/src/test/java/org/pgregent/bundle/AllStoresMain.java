@@ -24,6 +24,7 @@ import org.eclipse.jetty.server.Request;
 import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.server.Server;
 import org.eclipse.jetty.util.Callback;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
@@ -31,7 +32,6 @@ import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
-import org.pgregent.launcher.rest.RestJson;
 
 /**
  * Connects to all stores in one process and uses each, beside the HTTP server. Arguments: a JSON file with the settings of each
@@ -46,7 +46,7 @@ public final class AllStoresMain {
 
     public static void main(String[] arguments) throws Exception {
         Map<String, Object> sections =
-                RestJson.object(Files.readString(Path.of(arguments[0]))).orElseThrow();
+                Json.object(Files.readString(Path.of(arguments[0]))).orElseThrow();
         Server http = startHttp();
         List<Dcs> open = new ArrayList<>();
         List<String> names = new ArrayList<>();

@@ -17,6 +17,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.config.ConfigDiff;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.ConfigSource;
@@ -28,7 +29,6 @@ import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.Schema;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
-import org.pgregent.launcher.rest.RestJson;
 
 /**
  * Whatever the configuration file contains, the result must be a valid configuration or readable error messages, never a stack
@@ -166,7 +166,7 @@ class ConfigFuzzTest {
                 document = document.with(path.subList(0, 1 + random.nextInt(path.size())), value(random, 2), "fuzz");
                 document = document.with(path, value, "fuzz");
             }
-            String text = RestJson.write(document.values());
+            String text = Json.spaced(document.values());
             digest(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, true);
         }
         assertThat(refused).as("inputs that are refused").isGreaterThan(INPUTS / 4);

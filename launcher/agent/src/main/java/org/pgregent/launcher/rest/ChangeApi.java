@@ -5,6 +5,7 @@ import java.net.InetAddress;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
 /** Requests that change something: who may make them, and what they must look like. */
@@ -69,7 +70,7 @@ final class ChangeApi {
         if (text.isEmpty()) {
             return Reply.page(411, "Length Required");
         }
-        Optional<Map<String, Object>> fields = RestJson.object(text.get().isBlank() && optional ? "{}" : text.get())
+        Optional<Map<String, Object>> fields = Json.object(text.get().isBlank() && optional ? "{}" : text.get())
                 .filter(object -> optional || !object.isEmpty());
         return fields.isEmpty() ? Reply.page(400, "Bad Request") : deed.get().run(fields.get());
     }

@@ -3,6 +3,7 @@ package org.pgregent.launcher.rest;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 
@@ -34,8 +35,8 @@ final class ClusterEvents {
         cluster.put("members", members);
 
         Map<String, String> events = new LinkedHashMap<>();
-        events.put("node", RestJson.write(node));
-        events.put("cluster", RestJson.write(cluster));
+        events.put("node", Json.spaced(node));
+        events.put("cluster", Json.spaced(cluster));
         return events;
     }
 

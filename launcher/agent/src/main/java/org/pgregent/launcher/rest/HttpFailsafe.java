@@ -12,6 +12,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
@@ -46,7 +47,7 @@ public final class HttpFailsafe implements Failsafe {
     private static Map<NodeName, Duration> read(Path file) throws IOException {
         Map<NodeName, Duration> noted = new TreeMap<>();
         try {
-            RestJson.object(Files.readString(file))
+            Json.object(Files.readString(file))
                     .orElseThrow(() -> new IllegalArgumentException("no JSON object"))
                     .forEach((name, millis) ->
                             noted.put(new NodeName(name), Duration.ofMillis(Long.parseLong(String.valueOf(millis)))));
@@ -74,7 +75,7 @@ public final class HttpFailsafe implements Failsafe {
         }
         Map<String, Long> millis = new TreeMap<>();
         accepted.forEach((name, time) -> millis.put(name.value(), time.toMillis()));
-        AtomicFiles.write(file, RestJson.write(millis), AtomicFiles.PRIVATE_FILE);
+        AtomicFiles.write(file, Json.spaced(millis), AtomicFiles.PRIVATE_FILE);
     }
 
     @Override
@@ -136,7 +137,7 @@ public final class HttpFailsafe implements Failsafe {
     private static String body(Call call) {
         Map<String, Long> slots = new TreeMap<>();
         call.slots().forEach((slot, lsn) -> slots.put(slot, lsn.bytes()));
-        return RestJson.write(Map.of(
+        return Json.spaced(Map.of(
                 "name", call.name().value(), "conn_url", call.connUrl(), "api_url", call.apiUrl(), "slots", slots));
     }
 }

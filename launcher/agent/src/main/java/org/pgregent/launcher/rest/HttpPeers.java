@@ -18,6 +18,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
@@ -182,7 +183,7 @@ public final class HttpPeers implements Peers {
 
     /** A document that is another member's, or tells no position, counts as no answer; unless it says that there is none. */
     static PeerAnswer parse(Peer peer, String body) {
-        Optional<Map<String, Object>> document = RestJson.object(body);
+        Optional<Map<String, Object>> document = Json.object(body);
         Object xlog = document.map(d -> d.getOrDefault("xlog", d.get("wal"))).orElse(null);
         if (document.isEmpty() || !isOf(peer, document.get())) {
             return PeerAnswer.unreachable(peer.name());

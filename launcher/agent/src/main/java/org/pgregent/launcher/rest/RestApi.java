@@ -9,6 +9,7 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Pass;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.port.Clock;
@@ -38,7 +39,7 @@ public final class RestApi {
         }
 
         static Reply json(int status, Object document) {
-            return new Reply(status, JSON, RestJson.write(document));
+            return new Reply(status, JSON, Json.spaced(document));
         }
 
         static Reply text(int status, String text) {

@@ -10,8 +10,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.PostgresView.DataDir;
-import org.pgregent.launcher.rest.RestJson;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -34,7 +34,7 @@ public final class DynamicConfigFile {
             return Optional.empty();
         }
         try {
-            written = RestJson.object(Files.readString(file)).filter(document -> !document.isEmpty());
+            written = Json.object(Files.readString(file)).filter(document -> !document.isEmpty());
             if (written.isEmpty()) {
                 LOG.warn("{} holds no JSON object; going on without it", file);
             }
@@ -60,7 +60,7 @@ public final class DynamicConfigFile {
         try {
             Files.deleteIfExists(draft);
             Files.createFile(draft, PosixFilePermissions.asFileAttribute(PRIVATE));
-            Files.writeString(draft, RestJson.write(now.get()));
+            Files.writeString(draft, Json.spaced(now.get()));
             Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
             LOG.warn("{} cannot be written: {}", file, e.toString());

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsSnapshot.Entry;
@@ -24,8 +25,7 @@ final class Captured {
     }
 
     static ClusterView store(String situation) throws IOException {
-        Map<String, Object> keys =
-                RestJson.object(text(situation + "-store.json")).orElseThrow();
+        Map<String, Object> keys = Json.object(text(situation + "-store.json")).orElseThrow();
         TreeMap<String, Entry> entries = new TreeMap<>();
         keys.forEach((key, value) -> entries.put(
                 key, new Entry(value.toString().getBytes(StandardCharsets.UTF_8), new Version("1"), Optional.empty())));

@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
@@ -149,7 +150,7 @@ class ChangeApiTest {
     void withoutABodyAsCaptured() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         int compared = 0;
-        for (Object each : (List<?>) RestJson.object(Captured.text("replies-switchover.json"))
+        for (Object each : (List<?>) Json.object(Captured.text("replies-switchover.json"))
                 .orElseThrow()
                 .get("replies")) {
             Map<?, ?> reply = (Map<?, ?>) each;

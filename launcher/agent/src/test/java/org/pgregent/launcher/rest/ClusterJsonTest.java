@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.core.cluster.Json;
 
 class ClusterJsonTest {
 
@@ -19,14 +20,14 @@ class ClusterJsonTest {
                 "10-one-gone"
             })
     void isTheReferencesAnswer(String situation) throws IOException {
-        assertThat(RestJson.write(ClusterJson.of(Captured.store(situation), "bench")))
+        assertThat(Json.spaced(ClusterJson.of(Captured.store(situation), "bench")))
                 .isEqualTo(Captured.text(situation + "-cluster.json"));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"01-three-nodes", "08-after-switchover"})
     void historyIsTheReferencesAnswer(String situation) throws IOException {
-        assertThat(RestJson.write(ClusterJson.history(Captured.store(situation))))
+        assertThat(Json.spaced(ClusterJson.history(Captured.store(situation))))
                 .isEqualTo(Captured.text(situation + "-history.json"));
     }
 }

@@ -15,6 +15,7 @@ import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -115,7 +116,7 @@ class ConfigApiTest {
 
         assertThat(reply.status()).isEqualTo(200);
         assertThat(reply.body()).isEqualTo("{\"ttl\": 30, \"own\": [1], \"loop_wait\": 5}");
-        assertThat(RestJson.object(stored())).contains(Map.of("ttl", 30, "own", List.of(1), "loop_wait", 5));
+        assertThat(Json.object(stored())).contains(Map.of("ttl", 30, "own", List.of(1), "loop_wait", 5));
         assertThat(wakes).hasValue(1);
     }
 
@@ -151,12 +152,12 @@ class ConfigApiTest {
     void putReplacesTheWholeWithoutWaking() throws Exception {
         Reply first = api.put(Map.of("ttl", 20), true);
         assertThat(first.status()).isEqualTo(200);
-        assertThat(RestJson.object(stored())).contains(Map.of("ttl", 20));
+        assertThat(Json.object(stored())).contains(Map.of("ttl", 20));
         String before = version();
         assertThat(api.put(Map.of("ttl", 20), true).status()).isEqualTo(200);
         assertThat(version()).as("the same is not written again").isEqualTo(before);
         assertThat(api.put(Map.of("own", true), true).body()).isEqualTo("{\"own\": true}");
-        assertThat(RestJson.object(stored())).contains(Map.of("own", true));
+        assertThat(Json.object(stored())).contains(Map.of("own", true));
         assertThat(wakes).hasValue(0);
     }
 
@@ -197,7 +198,7 @@ class ConfigApiTest {
             Map<String, Object> body = random(random, 3);
             Reply reply = random.nextBoolean() ? api.patch(body, true) : api.put(body, true);
             assertThat(reply.status()).as("%s", body).isIn(200, 422, 503);
-            assertThat(RestJson.object(stored())).as("%s", body).isPresent();
+            assertThat(Json.object(stored())).as("%s", body).isPresent();
         }
         log.setLevel(null);
     }

@@ -9,6 +9,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Lsn;
@@ -39,7 +40,7 @@ final class FakeDesk implements OperatorDesk {
 
     /** @param capturedStore a file such as {@code 01-three-nodes-store.json} */
     FakeDesk(String capturedStore) throws java.io.IOException {
-        RestJson.object(Captured.text(capturedStore))
+        Json.object(Captured.text(capturedStore))
                 .orElseThrow()
                 .forEach((key, value) -> keys.put(key, value.toString()));
     }

@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
 /** Tests each check of switchover and failover requests, and compares the answers with captured ones. */
@@ -26,7 +27,7 @@ class HandoverApiTest {
     }
 
     private Reply order(String path, String body) throws InterruptedException {
-        return api.order(path, RestJson.object(body).orElseThrow());
+        return api.order(path, Json.object(body).orElseThrow());
     }
 
     private static void is(Reply reply, int status, String text) {
@@ -36,7 +37,7 @@ class HandoverApiTest {
     /** Requests without a body are left out, because the HTTP server refuses those. */
     @Test
     void answersAsCaptured() throws IOException, InterruptedException {
-        List<?> replies = (List<?>) RestJson.object(Captured.text("replies-switchover.json"))
+        List<?> replies = (List<?>) Json.object(Captured.text("replies-switchover.json"))
                 .orElseThrow()
                 .get("replies");
         int compared = 0;

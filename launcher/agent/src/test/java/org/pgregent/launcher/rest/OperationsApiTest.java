@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryStore;
 import org.pgregent.launcher.Logged;
@@ -41,7 +42,7 @@ class OperationsApiTest {
 
     @Test
     void answersAsCaptured() throws IOException, InterruptedException {
-        List<?> replies = (List<?>) RestJson.object(Captured.text("replies-operations.json"))
+        List<?> replies = (List<?>) Json.object(Captured.text("replies-operations.json"))
                 .orElseThrow()
                 .get("replies");
         assertThat(replies).hasSize(11);

@@ -26,6 +26,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.launcher.config.RestConfig;
@@ -76,7 +77,7 @@ class OwnApiTest {
     void aDecisionIsExplained() throws Exception {
         desk.set("members/n2", "{\"state\": \"stopped\", \"role\": \"replica\"}");
         pass(100);
-        Map<String, Object> explained = RestJson.object(get("/regent/explain")).orElseThrow();
+        Map<String, Object> explained = Json.object(get("/regent/explain")).orElseThrow();
 
         assertThat((Map<?, ?>) explained.get("decision"))
                 .extracting("because", "rule")
@@ -91,7 +92,7 @@ class OwnApiTest {
                         "false: it leads",
                         "true: it has all WAL up to the leader's last published position",
                         "false: its PostgreSQL is stopped");
-        assertThat(list(RestJson.object(get("/regent/decisions")).orElseThrow().get("decisions")))
+        assertThat(list(Json.object(get("/regent/decisions")).orElseThrow().get("decisions")))
                 .hasSize(1);
         assertThat(get("/regent/nonsense")).contains("/regent/explain");
     }
@@ -179,7 +180,7 @@ class OwnApiTest {
             known.addAll(summary ? List.of(type.group(1) + "_sum", type.group(1) + "_count") : List.of(type.group(1)));
         }
         String dashboard = Files.readString(Path.of("../../docs/grafana-dashboard.json"));
-        assertThat(RestJson.object(dashboard)).isPresent();
+        assertThat(Json.object(dashboard)).isPresent();
         TreeSet<String> asked = new TreeSet<>();
         Matcher query = Pattern.compile("\"(?:expr|definition)\": \"((?:[^\"\\\\]|\\\\.)*)\"")
                 .matcher(dashboard);

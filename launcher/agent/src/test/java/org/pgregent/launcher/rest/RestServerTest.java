@@ -27,6 +27,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
@@ -109,7 +110,7 @@ class RestServerTest {
     }
 
     private static List<Map<?, ?>> captured(String file) throws IOException {
-        return ((List<?>) RestJson.object(Captured.text(file)).orElseThrow().get("replies"))
+        return ((List<?>) Json.object(Captured.text(file)).orElseThrow().get("replies"))
                 .stream().<Map<?, ?>>map(reply -> (Map<?, ?>) reply).toList();
     }
 
@@ -134,7 +135,7 @@ class RestServerTest {
             assertThat(response.body()).as(request).isEqualTo(reply.get("body"));
             assertThat(response.headers().firstValue("Content-Type")).hasValue("application/json");
             assertThat(response.headers().firstValue("X-Own")).hasValue("yes");
-            assertThat(RestJson.object(stored(layout.config()))).isEqualTo(RestJson.object(response.body()));
+            assertThat(Json.object(stored(layout.config()))).isEqualTo(Json.object(response.body()));
             assertThat(answer(port, "GET /config", "")).isEqualTo("200 " + response.body());
             assertThat(wakes).as(request).hasValue(++expectedWakes);
         }
@@ -160,7 +161,7 @@ class RestServerTest {
         int port = start();
         assertThat(answer(port, "PUT /config", "{\"ttl\":25,\"own\":null}"))
                 .isEqualTo("200 {\"ttl\": 25, \"own\": null}");
-        assertThat(RestJson.object(stored(layout.config())).orElseThrow()).containsEntry("ttl", 25);
+        assertThat(Json.object(stored(layout.config())).orElseThrow()).containsEntry("ttl", 25);
         assertThat(wakes).hasValue(0);
         dcs.delete(layout.config(), Expect.anything(), TIMEOUT);
         assertThat(status(port, "GET /config", "")).isEqualTo(502);

@@ -14,6 +14,7 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Pass;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView;
@@ -47,7 +48,7 @@ final class Served {
     PostgresView postgres = Statuses.primary().postgres();
 
     Served() throws IOException, DcsException {
-        for (Map.Entry<String, Object> key : RestJson.object(Captured.text("01-three-nodes-store.json"))
+        for (Map.Entry<String, Object> key : Json.object(Captured.text("01-three-nodes-store.json"))
                 .orElseThrow()
                 .entrySet()) {
             store(key.getKey(), key.getValue().toString());

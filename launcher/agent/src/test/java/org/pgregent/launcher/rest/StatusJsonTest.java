@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
@@ -24,7 +25,7 @@ class StatusJsonTest {
 
     @Test
     void aPrimaryIsTheReferencesAnswer() throws IOException {
-        assertThat(RestJson.write(StatusJson.of(Statuses.primary())))
+        assertThat(Json.spaced(StatusJson.of(Statuses.primary())))
                 .isEqualTo(Captured.text("01-three-nodes-n0-patroni.json"));
     }
 
@@ -39,7 +40,7 @@ class StatusJsonTest {
 
     @Test
     void aReplicaIsTheReferencesAnswer() throws IOException {
-        assertThat(RestJson.write(StatusJson.of(Statuses.replica())))
+        assertThat(Json.spaced(StatusJson.of(Statuses.replica())))
                 .isEqualTo(Captured.text("01-three-nodes-n1-patroni.json"));
     }
 
@@ -61,7 +62,7 @@ class StatusJsonTest {
                 List.of(),
                 Map.of("max_connections", new PendingRestart("50", "60")));
 
-        String json = RestJson.write(StatusJson.of(Statuses.replica("n2", postgres, Map.of())));
+        String json = Json.spaced(StatusJson.of(Statuses.replica("n2", postgres, Map.of())));
 
         assertThat(json.replaceAll("\"dcs_last_seen\": \\d+", "\"dcs_last_seen\": 1795231791"))
                 .isEqualTo(Captured.text("08-after-switchover-n2-patroni.json"));
@@ -91,7 +92,7 @@ class StatusJsonTest {
                 FailsafeStatus.OFF);
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
-        assertThat(RestJson.write(StatusJson.of(stopped)))
+        assertThat(Json.spaced(StatusJson.of(stopped)))
                 .isEqualTo(
                         "{\"state\": \"stopped\", \"role\": \"uninitialized\", \"pause\": true, \"cluster_unlocked\": true,"
                                 + " \"dcs_last_seen\": 0, \"patroni\": {\"version\": \"4.1.5\", \"scope\": \"bench\", \"name\": \"n0\"}}");
@@ -109,7 +110,7 @@ class StatusJsonTest {
                 Optional.of(
                         new RestartPlan("2037-01-01T00:00:00+00:00", RestartRequest.ANY, Optional.of(Instant.EPOCH))));
 
-        assertThat(RestJson.write(StatusJson.of(planned)))
+        assertThat(Json.spaced(StatusJson.of(planned)))
                 .endsWith("\"patroni\": {\"version\": \"4.1.5\", \"scope\": \"bench\", \"name\": \"n1\"},"
                         + " \"scheduled_restart\": {\"schedule\": \"2037-01-01T00:00:00+00:00\"}}");
     }

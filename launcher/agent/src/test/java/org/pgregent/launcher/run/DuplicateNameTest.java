@@ -16,6 +16,7 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
@@ -30,7 +31,6 @@ import org.pgregent.dcs.testkit.MemoryStore;
 import org.pgregent.launcher.Logged;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.rest.HttpPeers;
-import org.pgregent.launcher.rest.RestJson;
 
 class DuplicateNameTest {
 
@@ -53,7 +53,7 @@ class DuplicateNameTest {
         MemoryDcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
         dcs.put(
                 "/service/main/members/n1",
-                RestJson.write(Map.of("api_url", url)).getBytes(StandardCharsets.UTF_8),
+                Json.spaced(Map.of("api_url", url)).getBytes(StandardCharsets.UTF_8),
                 Expect.anything(),
                 Optional.empty(),
                 Duration.ofSeconds(1));

@@ -15,7 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
-import org.pgregent.launcher.rest.RestJson;
+import org.pgregent.core.cluster.Json;
 
 /** Asks a local cluster's agents and servers; who does not answer is simply absent. */
 public final class AgentClient {
@@ -47,7 +47,7 @@ public final class AgentClient {
     }
 
     public Optional<Map<String, Object>> document(DemoNode node, String path) throws InterruptedException {
-        return get(node, path).flatMap(response -> RestJson.object(response.body()));
+        return get(node, path).flatMap(response -> Json.object(response.body()));
     }
 
     private Optional<HttpResponse<String>> get(DemoNode node, String path) throws InterruptedException {

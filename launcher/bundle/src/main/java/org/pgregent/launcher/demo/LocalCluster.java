@@ -18,9 +18,9 @@ import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.Jvm;
 import org.pgregent.launcher.Scratch;
-import org.pgregent.launcher.rest.RestJson;
 import org.pgregent.launcher.security.AsUser;
 
 /**
@@ -105,7 +105,7 @@ public final class LocalCluster implements AutoCloseable {
         for (DemoNode node : nodes) {
             Files.createDirectory(
                     node.folder(), PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-            writePrivate(node.configFile(), RestJson.write(LocalConfig.of(node, nodes, shape)));
+            writePrivate(node.configFile(), Json.spaced(LocalConfig.of(node, nodes, shape)));
             giveAway(node.folder());
         }
         StringBuilder passwords = new StringBuilder();
@@ -156,11 +156,11 @@ public final class LocalCluster implements AutoCloseable {
 
     /** Replaces a node's configuration; it counts from its next start. */
     public void configure(DemoNode node, Map<String, Object> config) throws IOException {
-        Files.writeString(node.configFile(), RestJson.write(config));
+        Files.writeString(node.configFile(), Json.spaced(config));
     }
 
     public Map<String, Object> configuration(DemoNode node) throws IOException {
-        return RestJson.object(Files.readString(node.configFile())).orElseThrow();
+        return Json.object(Files.readString(node.configFile())).orElseThrow();
     }
 
     /** Another version of the program, for agents that are started from now on. */

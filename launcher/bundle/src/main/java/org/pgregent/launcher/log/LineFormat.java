@@ -6,10 +6,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Function;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.config.LogConfig;
 import org.pgregent.launcher.config.LogFormat;
 import org.pgregent.launcher.config.LogFormat.Part;
-import org.pgregent.launcher.rest.RestJson;
 
 /** Makes a line of a record, in Patroni's format: Python's {@code %(name)s}, or JSON. */
 public final class LineFormat {
@@ -54,7 +54,7 @@ public final class LineFormat {
         shown.forEach((field, name) -> record.put(name, fields.get(field, event)));
         record.putAll(staticFields);
         fields.trace(event).ifPresent(trace -> record.put("exc_info", trace));
-        return RestJson.write(record);
+        return Json.spaced(record);
     }
 
     /** What Python turns into the wanted kind by itself. */

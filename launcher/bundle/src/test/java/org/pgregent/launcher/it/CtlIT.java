@@ -18,9 +18,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.it.CtlProgram.Ran;
-import org.pgregent.launcher.rest.RestJson;
 
 /** Runs {@code regentctl} as its own process on a cluster, with an agent's configuration and with the address of a member. */
 @Tag("long")
@@ -57,7 +57,7 @@ class CtlIT {
         Map<String, Object> file =
                 harness.cluster().configuration(harness.nodes().get(0));
         file.put("citus", Map.of("group", 0));
-        Path citus = Files.writeString(folder.resolve("citus.yml"), RestJson.write(file));
+        Path citus = Files.writeString(folder.resolve("citus.yml"), Json.spaced(file));
         Ran refused = run(List.of("-c", citus.toString()), "", "check");
         assertThat(refused.exit()).isEqualTo(1);
         assertThat(refused.stdout()).startsWith("this cluster cannot move yet:\n  citus.group ");

@@ -17,11 +17,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.launcher.demo.DemoNode;
-import org.pgregent.launcher.rest.RestJson;
 
 /**
  * Real agents switch to TLS while they run, ask each other over TLS after their leader has died, and report how long the failover
@@ -83,7 +83,7 @@ class RestIT {
                     "the failover's times",
                     () -> get(next, "/regent/explain").body().contains("last_failover"));
             Map<String, Object> explained =
-                    RestJson.object(get(next, "/regent/explain").body()).orElseThrow();
+                    Json.object(get(next, "/regent/explain").body()).orElseThrow();
             assertThat((Map<?, ?>) explained.get("last_failover"))
                     .extracting("from", "to")
                     .containsExactly(old.name(), next.name());

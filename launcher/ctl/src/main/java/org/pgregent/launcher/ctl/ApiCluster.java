@@ -9,9 +9,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.launcher.ctl.MemberApi.Answer;
-import org.pgregent.launcher.rest.RestJson;
 
 /** The cluster as one of its members tells it over REST; nothing of the store is needed. */
 final class ApiCluster implements Cluster {
@@ -44,7 +44,7 @@ final class ApiCluster implements Cluster {
 
     private Map<String, Object> object(String path) throws CtlException {
         Answer answer = get(path);
-        return RestJson.object(answer.body())
+        return Json.object(answer.body())
                 .filter(document -> answer.isOk())
                 .orElseThrow(() -> new CtlException(
                         url + path + " answers " + answer.words() + ": name another member with --api-url"));
@@ -101,7 +101,7 @@ final class ApiCluster implements Cluster {
         try {
             return member.api().isEmpty()
                     ? Optional.empty()
-                    : RestJson.object(api.get(member.api().get() + "/patroni").body())
+                    : Json.object(api.get(member.api().get() + "/patroni").body())
                             .map(document -> Boolean.TRUE.equals(document.get("pause")));
         } catch (IOException silent) {
             return Optional.empty();

@@ -7,8 +7,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.MemberApi.Answer;
-import org.pgregent.launcher.rest.RestJson;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -65,7 +65,7 @@ final class ExplainCommand extends CtlCommand {
             terminal()
                     .say(
                             format.get() == Data.json
-                                    ? RestJson.write(answer)
+                                    ? Json.spaced(answer)
                                     : Yamls.block(answer).stripTrailing());
             return 0;
         }
@@ -122,7 +122,7 @@ final class ExplainCommand extends CtlCommand {
     private Map<String, Object> ask(String url) throws CtlException {
         try {
             Answer answer = links().api().get(url + "/regent/explain");
-            return RestJson.object(answer.body())
+            return Json.object(answer.body())
                     .filter(document -> answer.isOk() && document.containsKey("name"))
                     .orElseThrow(
                             () -> new CtlException(

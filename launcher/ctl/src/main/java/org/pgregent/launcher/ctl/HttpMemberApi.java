@@ -17,11 +17,11 @@ import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
 import javax.net.ssl.SSLContext;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.rest.Requests;
-import org.pgregent.launcher.rest.RestJson;
 
 /** Over HTTP, with the credentials and the certificate of the configuration's section {@code ctl}. */
 final class HttpMemberApi implements MemberApi {
@@ -52,7 +52,7 @@ final class HttpMemberApi implements MemberApi {
             throw new CtlException(
                     "'" + url + "' is no address of a REST interface: write such as http://10.0.0.1:8008");
         }
-        BodyPublisher content = body.map(RestJson::write)
+        BodyPublisher content = body.map(Json::spaced)
                 .map(json -> BodyPublishers.ofString(json, StandardCharsets.UTF_8))
                 .orElse(BodyPublishers.noBody());
         request.timeout(timeout).method(method, content);

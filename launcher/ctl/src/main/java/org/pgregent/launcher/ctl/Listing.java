@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
-import org.pgregent.launcher.rest.RestJson;
+import org.pgregent.core.cluster.Json;
 
 /** Rows of values under titles, printed as a table for people or as data for programs. Titles may be equal. */
 final class Listing {
@@ -60,7 +60,7 @@ final class Listing {
         return switch (format) {
             case pretty -> pretty(title, false);
             case tsv -> tsv("\t");
-            case json -> RestJson.write(data());
+            case json -> Json.spaced(data());
             case yaml, yml -> Yamls.block(data());
         };
     }

@@ -7,8 +7,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.MemberApi.Answer;
-import org.pgregent.launcher.rest.RestJson;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -142,7 +142,7 @@ final class ReinitCommand extends CtlCommand {
     /** A member that does not answer may still be reinitializing. */
     private boolean isDone(Member member) throws CtlException {
         try {
-            return RestJson.object(links().api()
+            return Json.object(links().api()
                             .get(Selection.api(member) + "/patroni")
                             .body())
                     .filter(status -> !"creating replica".equals(status.get("state")))

@@ -13,8 +13,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.Listing.Cell;
-import org.pgregent.launcher.rest.RestJson;
 
 /**
  * A value out of a query, from PostgreSQL's own text for it. Scripts know the words of {@code patronictl}, which are Python's:
@@ -114,7 +114,7 @@ final class SqlValue {
     }
 
     private static Object parsed(String json) {
-        return RestJson.object("{\"value\": " + json + "}")
+        return Json.object("{\"value\": " + json + "}")
                 .map(document -> document.get("value"))
                 .orElse(null);
     }

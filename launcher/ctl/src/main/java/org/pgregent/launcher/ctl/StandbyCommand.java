@@ -4,8 +4,8 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.MemberApi.Answer;
-import org.pgregent.launcher.rest.RestJson;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -71,7 +71,7 @@ abstract class StandbyCommand extends CtlCommand {
     private void refuseOurOwn(String url) throws IOException, CtlException {
         Answer answer = links().api().get(url + "/regent/explain");
         boolean ours = answer.isOk()
-                && RestJson.object(answer.body())
+                && Json.object(answer.body())
                         .filter(document -> document.containsKey("changes"))
                         .isPresent();
         if (ours || answer.status() == 403) {

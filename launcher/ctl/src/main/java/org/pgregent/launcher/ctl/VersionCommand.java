@@ -5,7 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import org.pgregent.launcher.rest.RestJson;
+import org.pgregent.core.cluster.Json;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -39,7 +39,7 @@ final class VersionCommand extends CtlCommand {
     private String version(String api) throws CtlException {
         try {
             Map<String, Object> status =
-                    RestJson.object(links().api().get(api + "/patroni").body()).orElse(Map.of());
+                    Json.object(links().api().get(api + "/patroni").body()).orElse(Map.of());
             Object agent = status.get("patroni") instanceof Map<?, ?> about ? about.get("version") : null;
             return "Patroni " + agent
                     + (status.get("server_version") instanceof Number number

@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
@@ -22,7 +23,6 @@ import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.ctl.CtlInProcess.Ran;
 import org.pgregent.launcher.rest.ClusterJson;
-import org.pgregent.launcher.rest.RestJson;
 
 /** A store with a captured cluster, members with fixed answers, and a user with fixed input. */
 final class Stage implements MemberApi {
@@ -50,7 +50,7 @@ final class Stage implements MemberApi {
     }
 
     static Map<String, Object> object(String resource) throws IOException {
-        return RestJson.object(text(resource)).orElseThrow();
+        return Json.object(text(resource)).orElseThrow();
     }
 
     static List<?> list(String resource) throws IOException {
@@ -108,7 +108,7 @@ final class Stage implements MemberApi {
             throws IOException {
         String place = url.replaceFirst("http://[^:/]*:", "").replaceFirst("/", " " + method + " /");
         String path = method + " " + url.replaceFirst("http://[^/]*", "");
-        requests.add((place + " " + body.map(RestJson::write).orElse("")).strip());
+        requests.add((place + " " + body.map(Json::spaced).orElse("")).strip());
         if (!(answers.get(path) instanceof List<?> answer)) {
             return new Answer(404, "");
         }
@@ -121,6 +121,6 @@ final class Stage implements MemberApi {
             throw new IOException("Connection refused");
         }
         Object text = answer.get(1);
-        return new Answer(status, text instanceof String plain ? plain : RestJson.write(text));
+        return new Answer(status, text instanceof String plain ? plain : Json.spaced(text));
     }
 }
