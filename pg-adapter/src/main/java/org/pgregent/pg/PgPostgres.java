@@ -9,7 +9,6 @@ import java.util.Optional;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
-import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskView.Divergence;
@@ -50,8 +49,6 @@ import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
-import org.pgregent.pg.process.PgVersions;
-import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
 
 /** The PostgreSQL of one data folder on this machine. Run it as the user who owns the folder; PostgreSQL refuses root. */
@@ -189,13 +186,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     /** Why a running server does not let us in, if that is on account of user, password or pg_hba.conf. Asked at the start. */
     public Optional<String> refusal(Duration timeout) throws PostgresException {
-        Optional<ProcFs.Stat> postmaster = process.postmaster();
-        if (postmaster.isEmpty() || folder.state() != DataDir.PRESENT) {
-            return Optional.empty();
-        }
-        PgProbe.Answer answer =
-                probe.look(postmaster.get().id(), PgVersions.ofFolder(config.dataDir()), Deadline.in(timeout));
-        return answer.outcome() == PgProbe.Outcome.REFUSED ? answer.trouble() : Optional.empty();
+        return observer.refusal(Deadline.in(timeout));
     }
 
     /** Set when a server that this process started, and never was let in by, has nothing to replay that could change that. */
@@ -236,23 +227,20 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
-        sql.runLong("writing a checkpoint", Deadline.in(timeout), statement -> {
-            statement.execute("CHECKPOINT");
-            return null;
-        });
+        sql.checkpoint(Deadline.in(timeout));
     }
 
     @Override
     public void startPrimary(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         server.start(settings, PgConfigFiles.RunAs.PRIMARY, Deadline.in(timeout));
     }
 
     @Override
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         if (settings.synchronous().isPresent() && Files.exists(config.dataDir().resolve("backup_label"))) {
             // Also after pg_rewind, and if a person has restored a backup.
             freshCopy.set(true);
@@ -263,7 +251,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void follow(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         if (!files.isStandby()) {
             throw new PostgresException("cannot follow another node: this one does not run as a standby");
         }
@@ -273,7 +261,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void applyConfiguration(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         server.applyConfiguration(settings, Deadline.in(timeout));
     }
 
@@ -323,7 +311,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         files.beforeConnecting(settings);
         if (folder.isHalfRewound() && process.postmaster().isEmpty()) {
             return Divergence.DIVERGED;
@@ -334,7 +322,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void rewindFrom(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         process.requireStopped("rewinding it");
         Deadline deadline = Deadline.in(timeout);
         if (!folder.isHalfRewound()) {
@@ -342,16 +330,12 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             recoverCrash(deadline.left());
             rewind.archive(deadline);
         }
-        PgConfigFiles.RunAs standby = PgConfigFiles.RunAs.standbyOf(Optional.of(leader));
-        // Only a standby's file has the restore_command, by which pg_rewind gets WAL that this node has no more.
-        files.prepare(settings, standby, deadline);
-        rewind.run(settings.options(Program.REWIND), leader, deadline);
-        files.write(settings, standby, deadline);
+        rewind.toStandbyOf(settings, leader, deadline);
     }
 
     @Override
     public void recoverCrash(Duration timeout) throws PostgresException, InterruptedException {
-        requirePresent();
+        folder.requirePresent();
         process.requireStopped("recovering it");
         Deadline deadline = Deadline.in(timeout);
         process.clearTheWay(deadline);
@@ -400,14 +384,6 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void noteCaughtUp() throws PostgresException {
         freshCopy.set(false);
-    }
-
-    private void requirePresent() throws PostgresException {
-        DataDir state = folder.state();
-        if (state != DataDir.PRESENT) {
-            throw new PostgresException("there is no complete data folder at " + config.dataDir() + ", it is " + state);
-        }
-        folder.takeIntoUse();
     }
 
     /** Ends this object's threads and connections. The server goes on. */

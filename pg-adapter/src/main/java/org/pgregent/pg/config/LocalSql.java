@@ -74,6 +74,10 @@ public final class LocalSql {
         }
     }
 
+    public void checkpoint(Deadline deadline) throws PostgresException, InterruptedException {
+        runLong("writing a checkpoint", deadline, statement -> statement.execute("CHECKPOINT"));
+    }
+
     /** First the flag, then the connection: a thread that opens one in between sees the flag. */
     private static void cut(AtomicReference<Connection> open, FutureTask<?> task) throws PostgresException {
         task.cancel(true);

@@ -9,6 +9,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConnInfo;
@@ -62,8 +64,7 @@ public final class PgRewind {
      *
      * @param options of the configuration
      */
-    public void run(List<String> options, Upstream leader, Deadline deadline)
-            throws PostgresException, InterruptedException {
+    void run(List<String> options, Upstream leader, Deadline deadline) throws PostgresException, InterruptedException {
         int major = PgVersions.ofFolder(config.dataDir());
         passwords.write(leader);
         awaitCheckpoint(leader, deadline);
@@ -124,6 +125,16 @@ public final class PgRewind {
                         deadline)
                 .orThrow();
         folder.rewound();
+    }
+
+    /** Rewinds, and leaves the configuration files of a standby of this leader. */
+    public void toStandbyOf(PostgresSettings settings, Upstream leader, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        PgConfigFiles.RunAs standby = PgConfigFiles.RunAs.standbyOf(Optional.of(leader));
+        // Only a standby's file has the restore_command, by which pg_rewind gets WAL that this node has no more.
+        files.prepare(settings, standby, deadline);
+        run(settings.options(Program.REWIND), leader, deadline);
+        files.write(settings, standby, deadline);
     }
 
     private List<String> command(Upstream leader, int major) throws PostgresException {

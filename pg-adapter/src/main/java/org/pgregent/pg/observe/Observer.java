@@ -144,6 +144,16 @@ public final class Observer {
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 
+    /** The message of a running server that refuses our login; empty in all other cases. */
+    public Optional<String> refusal(Deadline deadline) throws PostgresException {
+        Optional<ProcFs.Stat> postmaster = process.postmaster();
+        if (postmaster.isEmpty() || folder.state() != DataDir.PRESENT) {
+            return Optional.empty();
+        }
+        PgProbe.Answer answer = probe.look(postmaster.get().id(), PgVersions.ofFolder(config.dataDir()), deadline);
+        return answer.outcome() == PgProbe.Outcome.REFUSED ? answer.trouble() : Optional.empty();
+    }
+
     private ReplayedTimeline.Corrected wal(String postmasterId, ProbeRow row, Deadline deadline) {
         boolean doubtful = row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
         return doubtful

@@ -258,6 +258,15 @@ public final class DataFolder {
         }
     }
 
+    /** Throws unless the folder is complete; it counts as in use from then on. */
+    public void requirePresent() throws PostgresException {
+        DataDir state = state();
+        if (state != DataDir.PRESENT) {
+            throw new PostgresException("there is no complete data folder at " + dataDir + ", it is " + state);
+        }
+        takeIntoUse();
+    }
+
     /** A database that a person restored after a failed copy is in use now, and no trace of that copy may count against it. */
     public void takeIntoUse() {
         try {
