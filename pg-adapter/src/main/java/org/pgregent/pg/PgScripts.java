@@ -31,8 +31,8 @@ public final class PgScripts implements Scripts, AutoCloseable {
     private static final Duration LAST_START = Duration.ofSeconds(5);
 
     private final String scope;
-    private Optional<Told> change = Optional.empty();
-    private Optional<Told> reload = Optional.empty();
+    private Optional<CallbackRun> change = Optional.empty();
+    private Optional<CallbackRun> reload = Optional.empty();
 
     public PgScripts(PgConfig config) {
         this.scope = config.scope();
@@ -46,13 +46,13 @@ public final class PgScripts implements Scripts, AutoCloseable {
         }
         boolean reloads = callback.event() == Event.ON_RELOAD;
         List<String> arguments = List.of(callback.event().key(), callback.role().word(), scope);
-        Told told = new Told(command.get(), arguments, reloads ? reload : change);
+        CallbackRun run = new CallbackRun(command.get(), arguments, reloads ? reload : change);
         if (reloads) {
-            reload = Optional.of(told);
+            reload = Optional.of(run);
         } else {
-            change = Optional.of(told);
+            change = Optional.of(run);
         }
-        told.start();
+        run.start();
     }
 
     @Override
@@ -102,24 +102,24 @@ public final class PgScripts implements Scripts, AutoCloseable {
     /** Returns when the last callback told was started. It is left to itself, like the server. */
     @Override
     public void close() {
-        Optional<Told> last;
+        Optional<CallbackRun> last;
         synchronized (this) {
             last = change;
         }
-        last.ifPresent(Told::awaitStart);
+        last.ifPresent(CallbackRun::awaitStart);
     }
 
     /** One callback, on a thread of its own: ending the one before may take a while. */
-    private static final class Told extends Thread {
+    private static final class CallbackRun extends Thread {
 
         private final String command;
         private final List<String> arguments;
         private final CountDownLatch started = new CountDownLatch(1);
-        private Optional<Told> before;
+        private Optional<CallbackRun> before;
         private Optional<UserCommand> running = Optional.empty();
         private boolean over;
 
-        Told(String command, List<String> arguments, Optional<Told> before) {
+        CallbackRun(String command, List<String> arguments, Optional<CallbackRun> before) {
             super("callback " + arguments.get(0));
             setDaemon(true);
             this.command = command;
@@ -129,7 +129,7 @@ public final class PgScripts implements Scripts, AutoCloseable {
 
         @Override
         public void run() {
-            before.ifPresent(Told::end);
+            before.ifPresent(CallbackRun::end);
             before = Optional.empty();
             try {
                 Optional<UserCommand> mine = begin();

@@ -27,7 +27,7 @@ dir=$1 data=$2 name=$3
 umask 077
 cd / || exit 1
 
-# Whoever ends the agent's group, session or unit with a friendly signal does not end the guard; "quit" does.
+# A friendly signal to the agent's group, session or unit does not end the guard; "quit" does.
 trap '' HUP INT QUIT PIPE
 term=0
 trap 'term=1' TERM
@@ -280,7 +280,7 @@ leave() {
     exit 0
 }
 
-# Nobody can reach a guard whose fifo is gone; while it guards something it stays: until a minute past D, by when whoever was
+# A guard whose fifo is gone cannot be reached; while it guards something it stays: until a minute past D, by when an agent that was
 # about to start a server has done so or is gone, or until the folder is gone and nothing works in what it was. Before D it does not
 # ask: the disk may hang.
 abandoned() {

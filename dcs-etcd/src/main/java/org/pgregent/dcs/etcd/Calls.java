@@ -34,16 +34,16 @@ final class Calls {
 
     private final EtcdSettings settings;
     private final Endpoints endpoints;
-    private final Connections connections;
+    private final Connector connector;
     private final HttpPages pages;
     private final Failures failures;
     /** These servers have answered a request of the v3 API, so they need no examination. */
     private final Set<Endpoint> known = ConcurrentHashMap.newKeySet();
 
-    Calls(EtcdSettings settings, Endpoints endpoints, Connections connections, HttpPages pages) {
+    Calls(EtcdSettings settings, Endpoints endpoints, Connector connector, HttpPages pages) {
         this.settings = settings;
         this.endpoints = endpoints;
-        this.connections = connections;
+        this.connector = connector;
         this.pages = pages;
         this.failures = new Failures(settings);
     }
@@ -88,11 +88,11 @@ final class Calls {
 
         T run() throws DcsException, LeaseGoneException {
             while (true) {
-                Connection connection = connections.acquire(deadline);
+                Connection connection = connector.acquire(deadline);
                 try {
                     int left = Math.max(1, endpoints.all(deadline).size() - tried.size());
                     T answer = new Attempt(deadline).run(connection.client(), request, deadline.leftNanos() / left);
-                    connections.answered(connection);
+                    connector.answered(connection);
                     known.add(connection.server());
                     return answer;
                 } catch (AttemptFailedException failure) {
@@ -112,20 +112,20 @@ final class Calls {
             }
             if (Failures.isTokenInvalid(failure) && !tokenRenewed) {
                 tokenRenewed = true;
-                connections.renew(connection);
+                connector.renew(connection);
                 return;
             }
             if (Failures.isAuthOff(failure) && !loginChanged) {
                 loginChanged = true;
-                connections.useLogin(connection, false);
+                connector.useLogin(connection, false);
                 return;
             }
             Optional<DcsException> answer = failures.answer(failure, what);
             if (answer.isPresent()) {
                 connection.answered();
-                if (settings.login().isPresent() && !connections.usesLogin() && !loginChanged) {
+                if (settings.login().isPresent() && !connector.usesLogin() && !loginChanged) {
                     loginChanged = true;
-                    connections.useLogin(connection, true);
+                    connector.useLogin(connection, true);
                     return;
                 }
                 throw answer.get();
@@ -160,7 +160,7 @@ final class Calls {
             // With no other server to go to, a slow answer is no reason to give up a connection that stands.
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
             if (connection.notAnswered() > 1 || !slow || endpoints.all(deadline).size() > 1) {
-                connections.failed(connection);
+                connector.failed(connection);
             }
         }
 

@@ -30,7 +30,7 @@ final class EtcdDcs implements Dcs {
 
     private final ScheduledExecutorService watching;
     private final ExecutorService background;
-    private final Connections connections;
+    private final Connector connector;
     private final Calls calls;
     private final KeyWriter writer;
     private final Leases leases;
@@ -42,13 +42,13 @@ final class EtcdDcs implements Dcs {
         this.background = Executors.newCachedThreadPool(daemons("etcd-background"));
         HttpPages pages = new HttpPages(settings.tls(), background);
         Endpoints endpoints = new Endpoints(settings, dns, pages, background);
-        this.connections = new Connections(settings, endpoints);
-        this.calls = new Calls(settings, endpoints, connections, pages);
+        this.connector = new Connector(settings, endpoints);
+        this.calls = new Calls(settings, endpoints, connector, pages);
         this.writer = new KeyWriter(calls);
         this.leases = new Leases(calls);
-        this.watches = new Watches(connections, watching);
+        this.watches = new Watches(connector, watching);
         this.surroundings = new Surroundings(settings, endpoints, calls, pages, background);
-        connections.afterChange(watches::connectionChanged);
+        connector.afterChange(watches::connectionChanged);
         // Not more often than Patroni does, and never in a caller's time.
         long tenTtls = Math.max(1, ttl.toMillis()) * 10;
         watching.scheduleWithFixedDelay(surroundings::lookAgain, tenTtls, tenTtls, TimeUnit.MILLISECONDS);
@@ -140,7 +140,7 @@ final class EtcdDcs implements Dcs {
     @Override
     public void close() {
         watches.close();
-        connections.close();
+        connector.close();
         watching.shutdown();
         background.shutdownNow();
         awaitNetty();

@@ -34,12 +34,12 @@ final class Watches {
     private static final Duration ACQUIRE = Duration.ofSeconds(1);
     private static final long AGAIN_MILLIS = 250;
 
-    private final Connections connections;
+    private final Connector connector;
     private final ScheduledExecutorService thread;
     private final Set<Stream> streams = ConcurrentHashMap.newKeySet();
 
-    Watches(Connections connections, ScheduledExecutorService thread) {
-        this.connections = connections;
+    Watches(Connector connector, ScheduledExecutorService thread) {
+        this.connector = connector;
         this.thread = thread;
     }
 
@@ -93,7 +93,7 @@ final class Watches {
             }
             int mine = generation.incrementAndGet();
             try {
-                Connection used = connections.acquire(DcsDeadline.in(ACQUIRE));
+                Connection used = connector.acquire(DcsDeadline.in(ACQUIRE));
                 try {
                     connection = used;
                     watcher = used.client()
@@ -118,7 +118,7 @@ final class Watches {
         }
 
         void moveToCurrent() {
-            if (connection == null || !connections.isCurrent(connection)) {
+            if (connection == null || !connector.isCurrent(connection)) {
                 hint(generation.get());
                 open();
             }
@@ -189,7 +189,7 @@ final class Watches {
                 if (mine == generation.get()
                         && failure instanceof EtcdException etcd
                         && etcd.getErrorCode() == ErrorCode.UNAVAILABLE) {
-                    connections.failed(used);
+                    connector.failed(used);
                 }
                 broken(mine);
             }

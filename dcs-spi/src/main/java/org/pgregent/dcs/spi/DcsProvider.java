@@ -35,7 +35,7 @@ public interface DcsProvider {
     Dcs connect(DcsConfig config) throws DcsException;
 
     /**
-     * For who reads and writes from outside and is no member, such as a person's command: as {@link #connect}, but starts no server
+     * For a client that is no member, such as regentctl: as {@link #connect}, but starts no server
      * and leaves this node's lease alone.
      */
     default Dcs visit(DcsConfig config) throws DcsException {
@@ -43,7 +43,7 @@ public interface DcsProvider {
     }
 
     /**
-     * For who only wants to know whether the configuration can work, as far as its text and the files it names tell. Starts no
+     * Checks whether the configuration can work, as far as its text and the files it names tell. Starts no
      * server and does not wait for the store.
      *
      * @throws DcsRefusedException as {@link #connect}

@@ -283,7 +283,7 @@ record EmbeddedSettings(
         return tls.map(given -> new StoreTls(given, dataDir, name));
     }
 
-    /** A password of its own for each use: who learns one of them, such as from a client's line, has not got the others. */
+    /** Each use has its own password, so that one read from a client's connection does not reveal the others. */
     private static String derived(String secret, String use) {
         try {
             Mac mac = Mac.getInstance("HmacSHA256");

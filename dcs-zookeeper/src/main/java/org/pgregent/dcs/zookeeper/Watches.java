@@ -10,7 +10,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Who wants to hear of which keys. The server's watches are set anew on every connection and never taken back: the agent watches
+ * The listeners of each key. The server's watches are set anew on every connection and never taken back: the agent watches
  * the same few keys for life, and an event without a listener is dropped here.
  */
 final class Watches {

@@ -53,7 +53,7 @@ public final class Agent implements AutoCloseable {
 
     private static final Duration LEAST_PASS = Duration.ofMillis(300);
 
-    /** The agent's own version, published beside the contract's. */
+    /** The agent's own version, published beside Patroni's. */
     public static final String OWN_VERSION = "0.1.0";
 
     private final Ports ports;

@@ -65,7 +65,7 @@ final class LeaseKeeper {
         return view.writeRight().isOverAt(clock.monotonicNanos());
     }
 
-    /** Time left until D - B, by the clock now; zero if none. */
+    /** Time left until the deadline less the stop margin, by the clock now; zero if none. */
     Duration left() {
         return view.writeRight().leftAt(clock.monotonicNanos());
     }

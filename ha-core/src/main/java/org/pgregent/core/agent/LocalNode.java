@@ -19,7 +19,7 @@ import org.pgregent.core.model.Tags;
  * @param bootstrapConfig {@code bootstrap.dcs}; empty if there is no {@code bootstrap} section, and then this node never
  *     makes a cluster
  * @param cachedConfig the dynamic configuration as last seen before this agent started
- * @param shortestTtl no smaller ttl is used: the contract's 20 s, unless this node's configuration allows less
+ * @param shortestTtl no smaller ttl is used: Patroni's 20 s, unless this node's configuration allows less
  * @param postgresql own values that win over those of the cluster's section {@code postgresql}
  */
 public record LocalNode(

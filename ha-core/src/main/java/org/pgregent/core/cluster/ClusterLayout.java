@@ -27,7 +27,7 @@ import org.pgregent.dcs.spi.DcsSnapshot.Entry;
 /** Maps the cluster's keys below one base path to views, and updates to what is written. Pure. */
 public final class ClusterLayout {
 
-    /** What we publish as the version of the contract that we keep; others derive behaviour from it. */
+    /** The version of Patroni that we publish as ours; others derive behaviour from it. */
     public static final String CONTRACT_VERSION = "4.1.5";
 
     private final String base;

@@ -35,7 +35,7 @@ public final class MemberFields {
 
     /**
      * @param addresses as they are at the moment
-     * @param ownVersion of pgregent; a field of our own beside the contract's version
+     * @param ownVersion of pgregent; a field of our own beside Patroni's version
      */
     public MemberFields(Supplier<Addresses> addresses, String ownVersion) {
         this.addresses = addresses;
@@ -129,7 +129,7 @@ public final class MemberFields {
                 .orElse(true);
     }
 
-    /** The state as the contract words it. */
+    /** The state as Patroni words it. */
     public static String state(NodeView node) {
         Optional<TaskKind> task = node.runningTask().map(t -> t.kind());
         if (task.isPresent()) {

@@ -74,7 +74,7 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return isDown(state());
     }
 
-    /** Whether a state, as the contract words it, says that no PostgreSQL runs. */
+    /** Whether a state, as Patroni words it, says that no PostgreSQL runs. */
     public static boolean isDown(String state) {
         return state.equals("stopped") || state.equals("crashed") || state.equals("start failed");
     }

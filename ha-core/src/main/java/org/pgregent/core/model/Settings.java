@@ -46,7 +46,7 @@ public record Settings(
 
     public static final Duration CONTRACT_SHORTEST_TTL = Duration.ofSeconds(20);
 
-    /** @param shortestTtl the least ttl allowed; with the contract's 20 s its other minimums hold too */
+    /** @param shortestTtl the least ttl allowed; with Patroni's 20 s its other minimums hold too */
     public static Settings from(DynamicConfig config, Duration shortestTtl) {
         return new Reader(config, shortestTtl).read();
     }

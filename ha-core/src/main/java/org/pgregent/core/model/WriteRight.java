@@ -6,8 +6,8 @@ import java.time.Duration;
  * Until when this node's PostgreSQL may take writes, and what allows it. Fencing, the guard, the last check before a promotion and the
  * length of a pass all go by this value.
  *
- * @param untilNanos D: the first moment at which another node may be primary
- * @param times the margins before D
+ * @param untilNanos the deadline: the first moment at which another node may be primary
+ * @param times the margins before the deadline
  */
 public record WriteRight(Source source, long untilNanos, SafeTimes times) {
 
@@ -27,12 +27,12 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
         return source != Source.NONE;
     }
 
-    /** D - B: from here on PostgreSQL must be on its way down. */
+    /** The deadline less the stop margin: from here on PostgreSQL must be on its way down. */
     public long stopAtNanos() {
         return untilNanos - times.stopMargin().toNanos();
     }
 
-    /** Time left until D - B; zero if there is no right. */
+    /** Time left until the deadline less the stop margin; zero if there is no right. */
     public Duration leftAt(long monotonicNanos) {
         return exists() ? Duration.ofNanos(Math.max(0, stopAtNanos() - monotonicNanos)) : Duration.ZERO;
     }

@@ -62,7 +62,7 @@ public final class ConnInfo {
         return render(keys);
     }
 
-    /** For commands of the users: where to connect and as whom, in the contract's order; the password comes from PGPASSFILE. */
+    /** For commands of the users: where to connect and as whom, in Patroni's order; the password comes from PGPASSFILE. */
     public static String forScripts(String database, Credentials user, String host, int port) {
         Map<String, String> keys = new LinkedHashMap<>();
         keys.put("dbname", database);

@@ -87,7 +87,7 @@ public final class ReplicaCreation {
         });
     }
 
-    /** As short as the contract has it: scripts take it apart. */
+    /** As short as Patroni has it: scripts take it apart. */
     private String connection(Upstream source) {
         return ConnInfo.forScripts(source.database(), passwords.users().replication(), source.host(), source.port());
     }

@@ -13,7 +13,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
- * The configuration as far as it concerns who looks at a cluster from outside: where its keys are, and how its members are
+ * The configuration of a client such as regentctl: where the cluster's keys are, and how its members are
  * asked. An agent's own file will do; so will one with nothing but the section of the store.
  */
 public final class ClientConfig {

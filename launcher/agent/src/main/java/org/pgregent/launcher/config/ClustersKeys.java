@@ -20,11 +20,11 @@ public final class ClustersKeys {
     private static final Logger LOG = LoggerFactory.getLogger(ClustersKeys.class);
 
     private static final List<String> AT_ONCE =
-            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.Reload.NOW);
+            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.OnReload.NOW);
 
     /** By these a running server and its files are found, so those of the agent's start hold until its end. */
     private static final List<String> AT_START =
-            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.Reload.RESTART);
+            PostgresKeys.names(PostgresKeys.underTheNodes(), key -> key.reload() == Key.OnReload.RESTART);
 
     private ClustersKeys() {}
 

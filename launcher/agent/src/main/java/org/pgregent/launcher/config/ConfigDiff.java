@@ -7,7 +7,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import org.pgregent.launcher.config.Key.Reload;
+import org.pgregent.launcher.config.Key.OnReload;
 
 /**
  * What a running agent makes of a changed configuration.
@@ -49,9 +49,10 @@ public record ConfigDiff(
                 continue;
             }
             // An unknown key belongs to a way to clone, or to a store, which needs a restart.
-            Reload reload = key.map(Key::reload).orElse(dotted.startsWith("postgresql.") ? Reload.NOW : Reload.RESTART);
-            (reload == Reload.NOW ? now : reload == Reload.RESTART ? restart : bootstrap).add(dotted);
-            if (reload != Reload.NOW) {
+            OnReload reload =
+                    key.map(Key::reload).orElse(dotted.startsWith("postgresql.") ? OnReload.NOW : OnReload.RESTART);
+            (reload == OnReload.NOW ? now : reload == OnReload.RESTART ? restart : bootstrap).add(dotted);
+            if (reload != OnReload.NOW) {
                 merged = before.isPresent()
                         ? merged.without(path)
                                 .with(path, before.get(), running.origin(dotted).orElse(""))

@@ -31,7 +31,7 @@ public record Key(
         String fallback,
         String usually,
         String meaning,
-        Reload reload,
+        OnReload reload,
         Use use,
         String note,
         List<String> refusedValues,
@@ -43,7 +43,7 @@ public record Key(
         List<String> variables) {
 
     /** What SIGHUP does with a changed value. */
-    public enum Reload {
+    public enum OnReload {
         /** It takes effect at once. */
         NOW,
         /** It takes effect when the agent is started again. */
@@ -134,7 +134,7 @@ public record Key(
         private final String meaning;
         private String fallback = "";
         private String usually = "";
-        private Reload reload = Reload.RESTART;
+        private OnReload reload = OnReload.RESTART;
         private Use use = Use.USED;
         private String note = "";
         private List<String> refusedValues = List.of();
@@ -177,12 +177,12 @@ public record Key(
         }
 
         Draft reloads() {
-            reload = Reload.NOW;
+            reload = OnReload.NOW;
             return this;
         }
 
         Draft atBootstrap() {
-            reload = Reload.BOOTSTRAP;
+            reload = OnReload.BOOTSTRAP;
             return this;
         }
 

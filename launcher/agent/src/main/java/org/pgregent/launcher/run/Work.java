@@ -6,9 +6,9 @@ import org.pgregent.launcher.config.ConfigException;
 public interface Work {
 
     /**
-     * Returns the exit code once all has ended that it began.
+     * Runs until stopped; returns the exit code.
      *
-     * @param begun called once nothing of the configuration and no other agent keeps it from its work
+     * @param begun called when the configuration is accepted and no other agent is in the way
      */
     int run(Runnable begun) throws ConfigException, InterruptedException;
 

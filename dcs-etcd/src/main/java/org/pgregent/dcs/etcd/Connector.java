@@ -19,9 +19,9 @@ import org.slf4j.LoggerFactory;
  * choice among servers would go on with one that accepts connections but does not answer, and would wait for up to two minutes
  * before it tries one again that was away.
  */
-final class Connections {
+final class Connector {
 
-    private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
+    private static final Logger LOG = LoggerFactory.getLogger(Connector.class);
 
     /** No server is tried more often than this; a caller in a hurry must not flood one that is starting. */
     private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -40,7 +40,7 @@ final class Connections {
     private boolean closed;
     private volatile Runnable afterChange = () -> {};
 
-    Connections(EtcdSettings settings, Endpoints endpoints) {
+    Connector(EtcdSettings settings, Endpoints endpoints) {
         this.settings = settings;
         this.endpoints = endpoints;
         this.login = settings.login();
