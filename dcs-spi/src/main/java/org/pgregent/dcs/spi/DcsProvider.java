@@ -1,6 +1,7 @@
 package org.pgregent.dcs.spi;
 
 import java.time.Duration;
+import java.util.Map;
 import java.util.Set;
 
 /** The door to a kind of store; found by {@link java.util.ServiceLoader}, hence with a public constructor without arguments. */
@@ -12,6 +13,14 @@ public interface DcsProvider {
     /** The top-level sections of the configuration this provider answers for; the first one is the usual. */
     default Set<String> sections() {
         return Set.of(name());
+    }
+
+    /**
+     * The values that this store takes for keys that its section lacks: texts, numbers and booleans by the key's name. The store
+     * applies them itself; the agent only shows them, for the keys that its schema knows.
+     */
+    default Map<String, Object> defaults() {
+        return Map.of();
     }
 
     /** Below this ttl the store cannot keep a lease reliably. */
@@ -26,7 +35,7 @@ public interface DcsProvider {
     Dcs connect(DcsConfig config) throws DcsException;
 
     /**
-     * For who reads and writes from outside and is no member, such as a person's command: as {@link #connect}, but starts no server
+     * For a client that is no member, such as regentctl: as {@link #connect}, but starts no server
      * and leaves this node's lease alone.
      */
     default Dcs visit(DcsConfig config) throws DcsException {
@@ -34,7 +43,7 @@ public interface DcsProvider {
     }
 
     /**
-     * For who only wants to know whether the configuration can work, as far as its text and the files it names tell. Starts no
+     * Checks whether the configuration can work, as far as its text and the files it names tell. Starts no
      * server and does not wait for the store.
      *
      * @throws DcsRefusedException as {@link #connect}

@@ -3,12 +3,12 @@ package org.pgregent.launcher.config;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
-import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.FlagKey;
+import org.pgregent.core.model.NumberKey;
+import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
  * One key of the configuration: all that reading, checking, printing and the reference know of it.
@@ -31,7 +31,7 @@ public record Key(
         String fallback,
         String usually,
         String meaning,
-        Reload reload,
+        OnReload reload,
         Use use,
         String note,
         List<String> refusedValues,
@@ -42,11 +42,8 @@ public record Key(
         List<String> choices,
         List<String> variables) {
 
-    /** The core reads the cluster's configuration, so the defaults of those keys are taken from it. */
-    static final Settings CORE_DEFAULTS = Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL);
-
     /** What SIGHUP does with a changed value. */
-    public enum Reload {
+    public enum OnReload {
         /** It takes effect at once. */
         NOW,
         /** It takes effect when the agent is started again. */
@@ -76,6 +73,19 @@ public record Key(
         return path.substring(path.lastIndexOf('.') + 1);
     }
 
+    /** The first part of the path. */
+    String section() {
+        return path.split("\\.")[0];
+    }
+
+    /** As {@link #fallback()}, but also for a key of a store: its provider has the default. */
+    public String fallbackIn(ProviderCatalog catalog) {
+        return catalog.forSection(section())
+                .map(store -> store.defaults().get(name()))
+                .map(String::valueOf)
+                .orElse(fallback);
+    }
+
     /** Empty if the value is not a whole number within the limits. */
     Optional<Long> whole(Object value) {
         return Conversions.integer(value, "").filter(n -> n >= least && n <= most);
@@ -96,6 +106,18 @@ public record Key(
         return new Draft(path, Kind.FLAG, meaning);
     }
 
+    static Draft of(NumberKey key, String meaning) {
+        return whole(key.path(), key.least(), key.most(), meaning).or(key.fallback());
+    }
+
+    static Draft of(FlagKey key, String meaning) {
+        return flag(key.path(), meaning).or(key.fallback());
+    }
+
+    static Draft oldName(NumberKey key) {
+        return whole(key.oldName().path(), key.least(), key.most(), "old name of " + key.path());
+    }
+
     static Draft key(Kind kind, String path, String meaning) {
         return new Draft(path, kind, meaning);
     }
@@ -112,7 +134,7 @@ public record Key(
         private final String meaning;
         private String fallback = "";
         private String usually = "";
-        private Reload reload = Reload.RESTART;
+        private OnReload reload = OnReload.RESTART;
         private Use use = Use.USED;
         private String note = "";
         private List<String> refusedValues = List.of();
@@ -155,12 +177,12 @@ public record Key(
         }
 
         Draft reloads() {
-            reload = Reload.NOW;
+            reload = OnReload.NOW;
             return this;
         }
 
         Draft atBootstrap() {
-            reload = Reload.BOOTSTRAP;
+            reload = OnReload.BOOTSTRAP;
             return this;
         }
 
