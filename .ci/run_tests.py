@@ -26,7 +26,8 @@ import xml.etree.ElementTree as xml
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 # The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
-SLOWEST = ["EtcdClusterIT", "AsCapturedIT", "LifeIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT"]
+SLOWEST = ["EtcdClusterIT", "AsCapturedIT", "LifeIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
+           "KubernetesContractIT"]
 
 # These modules' tests start PostgreSQL themselves, which does not run as root. If root runs them, their java runs as postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
@@ -75,6 +76,7 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source
+        self.needs_kubernetes = "Kubernetes" in self.simple
 
 
 def integration_tests():
@@ -103,6 +105,17 @@ def on_other_versions(tests, versions, notes):
                 again.simple = f"{test.simple}-on-{version}"
                 found.append(again)
     return found
+
+
+def with_kubernetes(tests, notes):
+    """Installs an API server. If there is none to be had, its tests are left out and named at the end."""
+    needing = [test.simple for test in tests if test.needs_kubernetes]
+    if not needing or subprocess.run(["bin/install-test-tools", "--kubernetes"], cwd=ROOT, stdout=subprocess.DEVNULL,
+                                     check=False).returncode == 0:
+        return tests
+    notes.append(f"NOT TESTED: {', '.join(needing)}: install micromamba, or let KUBEBUILDER_ASSETS name a folder with "
+                 "kube-apiserver and etcd")
+    return [test for test in tests if not test.needs_kubernetes]
 
 
 def chosen(names, everything):
@@ -286,6 +299,7 @@ def main():
     else:
         if not wanted.names:
             tests += on_other_versions(tests, NEWEST_POSTGRES + (OTHER_POSTGRES if wanted.all else []), notes)
+        tests = with_kubernetes(tests, notes)
         tests.sort(key=slowest_first)
         shutil.rmtree(os.path.join(ROOT, "target", "it"), ignore_errors=True)
         os.makedirs(os.path.join(ROOT, "target", "it"))

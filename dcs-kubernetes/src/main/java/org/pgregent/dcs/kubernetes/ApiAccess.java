@@ -1,6 +1,21 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.dataformat.yaml.YAMLMapper;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import javax.net.ssl.SSLContext;
+import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.dcs.spi.tls.TlsFiles;
 
 /** Where the API server is and how to log in: as the pod's service account, or by a kubeconfig file. */
 record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
@@ -13,22 +28,30 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         String read() throws IOException;
     }
 
-    static ApiAccess find(KubernetesSettings settings, Map<String, String> environment, Path serviceAccount) throws DcsRefusedException {
+    static ApiAccess find(KubernetesSettings settings, Map<String, String> environment, Path serviceAccount)
+            throws DcsRefusedException {
         String host = environment.getOrDefault("KUBERNETES_SERVICE_HOST", "");
         Path token = serviceAccount.resolve("token");
         try {
             if (settings.kubeconfig().isEmpty() && !host.isEmpty() && Files.exists(token)) {
                 Path authority = settings.cacert().orElse(serviceAccount.resolve("ca.crt"));
-                TlsFiles files = new TlsFiles(Optional.of(authority), Optional.empty(), Optional.empty(), Optional.empty(), true);
-                return new ApiAccess(https(host, environment.getOrDefault("KUBERNETES_SERVICE_PORT", "443")),
-                        ReloadingTls.of(files).context(), () -> Files.readString(token), true);
+                TlsFiles files = new TlsFiles(
+                        Optional.of(authority), Optional.empty(), Optional.empty(), Optional.empty(), true);
+                return new ApiAccess(
+                        https(host, environment.getOrDefault("KUBERNETES_SERVICE_PORT", "443")),
+                        ReloadingTls.of(files).context(),
+                        () -> Files.readString(token),
+                        true);
             }
             String home = environment.getOrDefault("HOME", System.getProperty("user.home"));
             String named = environment.getOrDefault("KUBECONFIG", "").split(":", -1)[0];
-            return ofKubeconfig(settings.kubeconfig().orElse(Path.of(named.isEmpty() ? home + "/.kube/config" : named)), settings);
+            return ofKubeconfig(
+                    settings.kubeconfig().orElse(Path.of(named.isEmpty() ? home + "/.kube/config" : named)), settings);
         } catch (IOException | IllegalArgumentException e) {
-            throw new DcsRefusedException("kubernetes: no access to the API server: " + e.getMessage()
-                    + "; in a pod set automountServiceAccountToken: true, elsewhere name a usable file in KUBECONFIG or kubernetes.kubeconfig", e);
+            throw new DcsRefusedException(
+                    "kubernetes: no access to the API server: " + e.getMessage()
+                            + "; in a pod set automountServiceAccountToken: true, elsewhere name a usable file in KUBECONFIG or kubernetes.kubeconfig",
+                    e);
         }
     }
 
@@ -43,18 +66,26 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         } catch (JsonProcessingException quotesTheFileWithItsSecrets) {
             throw new IOException(file + " is no YAML");
         }
-        JsonNode context = named(file, all, "context", settings.context().orElse(all.path("current-context").asText()));
+        JsonNode context = named(
+                file,
+                all,
+                "context",
+                settings.context().orElse(all.path("current-context").asText()));
         JsonNode cluster = named(file, all, "cluster", context.path("cluster").asText());
-        JsonNode user = context.path("user").asText().isEmpty() ? context.path("user") : named(file, all, "user", context.path("user").asText());
+        JsonNode user = context.path("user").asText().isEmpty()
+                ? context.path("user")
+                : named(file, all, "user", context.path("user").asText());
         if (user.hasNonNull("exec") || user.hasNonNull("auth-provider")) {
-            throw new IOException("the user in " + file + " logs in by a plug-in, and only tokens and certificates are supported");
+            throw new IOException(
+                    "the user in " + file + " logs in by a plug-in, and only tokens and certificates are supported");
         }
         URI server = URI.create(cluster.path("server").asText().replaceAll("/+$", ""));
         if (server.getHost() == null || !String.valueOf(server.getScheme()).matches("https?")) {
             throw new IOException("the server in " + file + " is not of the form https://host:port");
         }
         Token token = user.hasNonNull("tokenFile")
-                ? () -> Files.readString(file.resolveSibling(user.path("tokenFile").asText()))
+                ? () -> Files.readString(
+                        file.resolveSibling(user.path("tokenFile").asText()))
                 : () -> user.path("token").asText("");
         return new ApiAccess(server, tls(file, cluster, user), token, false);
     }
@@ -86,12 +117,17 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
     }
 
     /** Data within the kubeconfig go to a temporary file, which only this user can read. */
-    private static Optional<Path> pem(Path file, JsonNode section, String key, List<Path> temporary) throws IOException {
+    private static Optional<Path> pem(Path file, JsonNode section, String key, List<Path> temporary)
+            throws IOException {
         if (section.hasNonNull(key + "-data")) {
             Path copy = Files.createTempFile(key, ".pem");
             temporary.add(copy);
-            return Optional.of(Files.write(copy, Base64.getMimeDecoder().decode(section.path(key + "-data").asText())));
+            return Optional.of(Files.write(
+                    copy,
+                    Base64.getMimeDecoder().decode(section.path(key + "-data").asText())));
         }
-        return section.hasNonNull(key) ? Optional.of(file.resolveSibling(section.path(key).asText())) : Optional.empty();
+        return section.hasNonNull(key)
+                ? Optional.of(file.resolveSibling(section.path(key).asText()))
+                : Optional.empty();
     }
 }

@@ -1,12 +1,38 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
 import java.net.ConnectException;
+import java.net.URI;
 import java.net.URLEncoder;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import javax.net.ssl.SSLHandshakeException;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The only class that knows how requests reach the API server. May be used from any thread. */
 final class ApiClient {
@@ -23,11 +49,17 @@ final class ApiClient {
     /** @param unsure an earlier try got no clear answer and may have had its effect */
     private record Answer(int status, String body, boolean unsure) {
 
-        boolean isOk() { return status / 100 == 2; }
+        boolean isOk() {
+            return status / 100 == 2;
+        }
 
         @Override
         public String toString() {
-            return status + " " + parse(body).path("message").asText(body.substring(0, Math.min(200, body.length())).strip());
+            return status + " "
+                    + parse(body)
+                            .path("message")
+                            .asText(body.substring(0, Math.min(200, body.length()))
+                                    .strip());
         }
     }
 
@@ -51,7 +83,10 @@ final class ApiClient {
 
     /** Not HTTP/2: there all requests share one connection, and the JDK keeps using it when it has gone silent. */
     private HttpClient newClient() {
-        return HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).sslContext(access.tls()).build();
+        return HttpClient.newBuilder()
+                .version(HttpClient.Version.HTTP_1_1)
+                .sslContext(access.tls())
+                .build();
     }
 
     /** Returns a missing node if the text is no JSON. */
@@ -66,14 +101,19 @@ final class ApiClient {
     ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException {
         long asked = System.nanoTime();
         Answer answer = send("GET", path(name), "", deadline);
-        return answer.status() == 404 ? ApiObject.absent(name, asked) : new ApiObject(name, content(answer, name, false), asked);
+        return answer.status() == 404
+                ? ApiObject.absent(name, asked)
+                : new ApiObject(name, content(answer, name, false), asked);
     }
 
     /** Names no resourceVersion, so that the server does not answer with an older state. */
-    List<ApiObject> list(ObjectName.Resource resource, Map<String, String> labels, DcsDeadline deadline) throws DcsException {
+    List<ApiObject> list(ObjectName.Resource resource, Map<String, String> labels, DcsDeadline deadline)
+            throws DcsException {
         long asked = System.nanoTime();
         List<ApiObject> found = new ArrayList<>();
-        content(send("GET", path(resource, labels), "", deadline), resource.path(), false).path("items").forEach(item -> found.add(ApiObject.of(resource, item, asked)));
+        content(send("GET", path(resource, labels), "", deadline), resource.path(), false)
+                .path("items")
+                .forEach(item -> found.add(ApiObject.of(resource, item, asked)));
         return found;
     }
 
@@ -82,7 +122,11 @@ final class ApiClient {
         long asked = System.nanoTime();
         ObjectName name = edit.before().name();
         boolean exists = edit.before().exists();
-        Answer answer = send(exists ? "PATCH" : "POST", exists ? path(name) : base + name.resource().path(), edit.body().toString(), deadline);
+        Answer answer = send(
+                exists ? "PATCH" : "POST",
+                exists ? path(name) : base + name.resource().path(),
+                edit.body().toString(),
+                deadline);
         if (!answer.unsure() && (answer.status() == 409 || exists && answer.status() == 404)) {
             return Optional.empty();
         }
@@ -92,7 +136,8 @@ final class ApiClient {
     /** One try, for an object that may exist already, or that this account may have no right to create. */
     void offer(Edit edit, DcsDeadline deadline) throws DcsException {
         ObjectName name = edit.before().name();
-        int status = once("POST", base + name.resource().path(), edit.body().toString(), deadline).status();
+        int status = once("POST", base + name.resource().path(), edit.body().toString(), deadline)
+                .status();
         LOG.debug("creating {}: {}", name, status);
     }
 
@@ -103,12 +148,17 @@ final class ApiClient {
         }
         Answer answer = once("GET", "/api/v1/namespaces/default/endpoints/kubernetes", "", deadline);
         if (answer.status() == 403 && servers.size() == 1) {
-            LOG.warn("kubernetes.bypass_api_service is ignored: {}; allow it to get the Endpoints 'kubernetes' in the namespace 'default'", answer);
+            LOG.warn(
+                    "kubernetes.bypass_api_service is ignored: {}; allow it to get the Endpoints 'kubernetes' in the namespace 'default'",
+                    answer);
             bypassing = false;
         }
         List<URI> found = new ArrayList<>();
         for (JsonNode subset : parse(answer.body()).path("subsets")) {
-            subset.path("addresses").forEach(address -> found.add(ApiAccess.https(address.path("ip").asText(), subset.at("/ports/0/port").asText())));
+            subset.path("addresses")
+                    .forEach(address -> found.add(ApiAccess.https(
+                            address.path("ip").asText(),
+                            subset.at("/ports/0/port").asText())));
         }
         Collections.shuffle(found);
         found.add(access.server());
@@ -123,27 +173,50 @@ final class ApiClient {
      *
      * @param from a resourceVersion; if it is empty, the watch begins with an event for each existing object
      */
-    void watch(ObjectName.Resource resource, Map<String, String> labels, String from, long seconds, Consumer<JsonNode> events) throws DcsException {
-        String path = path(resource, labels) + "&watch=1&allowWatchBookmarks=true&timeoutSeconds=" + seconds + "&resourceVersion=" + from;
+    void watch(
+            ObjectName.Resource resource,
+            Map<String, String> labels,
+            String from,
+            long seconds,
+            Consumer<JsonNode> events)
+            throws DcsException {
+        String path = path(resource, labels) + "&watch=1&allowWatchBookmarks=true&timeoutSeconds=" + seconds
+                + "&resourceVersion=" + from;
         try {
-            int status = exchange("GET", path, "", HttpResponse.BodyHandlers.fromLineSubscriber(new Lines(events)), (seconds + 2) * SECOND).statusCode();
+            int status = exchange(
+                            "GET",
+                            path,
+                            "",
+                            HttpResponse.BodyHandlers.fromLineSubscriber(new Lines(events)),
+                            (seconds + 2) * SECOND)
+                    .statusCode();
             if (status != 200) {
-                throw new DcsUnavailableException("Kubernetes answered " + status + " to a watch of " + resource.path());
+                throw new DcsUnavailableException(
+                        "Kubernetes answered " + status + " to a watch of " + resource.path());
             }
         } catch (IOException e) {
             throw new DcsUnavailableException("the watch of " + resource.path() + " ended: " + e, e);
         }
     }
 
-    void close() { closed = true; }
-
-    private String path(ObjectName name) { return base + name.resource().path() + "/" + encoded(name.name()); }
-
-    private String path(ObjectName.Resource resource, Map<String, String> labels) {
-        return base + resource.path() + "?labelSelector=" + encoded(labels.entrySet().stream().map(each -> each.getKey() + "=" + each.getValue()).collect(Collectors.joining(",")));
+    void close() {
+        closed = true;
     }
 
-    private static String encoded(String text) { return URLEncoder.encode(text, StandardCharsets.UTF_8); }
+    private String path(ObjectName name) {
+        return base + name.resource().path() + "/" + encoded(name.name());
+    }
+
+    private String path(ObjectName.Resource resource, Map<String, String> labels) {
+        return base + resource.path() + "?labelSelector="
+                + encoded(labels.entrySet().stream()
+                        .map(each -> each.getKey() + "=" + each.getValue())
+                        .collect(Collectors.joining(",")));
+    }
+
+    private static String encoded(String text) {
+        return URLEncoder.encode(text, StandardCharsets.UTF_8);
+    }
 
     private static JsonNode content(Answer answer, Object about, boolean unsure) throws DcsException {
         JsonNode json = parse(answer.body());
@@ -152,7 +225,9 @@ final class ApiClient {
         }
         String message = "Kubernetes answered for " + about + ": " + answer
                 + (answer.status() == 403 ? "; give the service account this right, see docs/kubernetes.md" : "");
-        throw !unsure && Set.of(400, 413, 422).contains(answer.status()) ? new DcsRefusedException(message) : failure(message, unsure);
+        throw !unsure && Set.of(400, 413, 422).contains(answer.status())
+                ? new DcsRefusedException(message)
+                : failure(message, unsure);
     }
 
     private static DcsException failure(String message, boolean unsure) {
@@ -161,7 +236,8 @@ final class ApiClient {
 
     private Answer once(String method, String path, String body, DcsDeadline deadline) throws DcsException {
         try {
-            HttpResponse<String> response = exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), deadline.leftNanos());
+            HttpResponse<String> response =
+                    exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), deadline.leftNanos());
             return new Answer(response.statusCode(), response.body(), false);
         } catch (IOException e) {
             throw failure("no answer from Kubernetes: " + e, !body.isEmpty());
@@ -171,22 +247,31 @@ final class ApiClient {
     /** Tries again while time is left. A write cannot happen twice, because it names the resourceVersion or creates the object. */
     private Answer send(String method, String path, String body, DcsDeadline deadline) throws DcsException {
         if (deadline.isOver()) {
-            throw new DcsUnavailableException("Kubernetes needed more than " + deadline.timeout().toMillis() + " ms");
+            throw new DcsUnavailableException(
+                    "Kubernetes needed more than " + deadline.timeout().toMillis() + " ms");
         }
         boolean unsure = false;
         int failures = 0;
         for (long pause = SECOND / 20; ; pause = Math.min(2 * pause, SECOND)) {
             // If this connection has gone silent, half of the time is left for another one.
-            long patience = Math.min(deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / 2));
+            long patience = Math.min(
+                    deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / 2));
             try {
-                HttpResponse<String> response = exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), patience);
+                HttpResponse<String> response =
+                        exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), patience);
                 int status = response.statusCode();
                 boolean broken = status >= 500 || settings.retriableHttpCodes().contains(status);
                 unsure |= !body.isEmpty() && (broken || status == 408);
                 if (broken) {
                     turn.incrementAndGet();
                 }
-                long wait = Math.max(pause, response.headers().firstValue("Retry-After").filter(text -> text.matches("[0-9]{1,6}")).map(text -> Long.parseLong(text) * SECOND).orElse(0L));
+                long wait = Math.max(
+                        pause,
+                        response.headers()
+                                .firstValue("Retry-After")
+                                .filter(text -> text.matches("[0-9]{1,6}"))
+                                .map(text -> Long.parseLong(text) * SECOND)
+                                .orElse(0L));
                 if (!broken && !PASSING.contains(status) || wait + SECOND / 10 >= deadline.leftNanos()) {
                     return new Answer(status, response.body(), unsure);
                 }
@@ -200,13 +285,16 @@ final class ApiClient {
         }
     }
 
-    private <T> HttpResponse<T> exchange(String method, String path, String body, HttpResponse.BodyHandler<T> handler, long nanos) throws IOException, DcsException {
+    private <T> HttpResponse<T> exchange(
+            String method, String path, String body, HttpResponse.BodyHandler<T> handler, long nanos)
+            throws IOException, DcsException {
         if (closed) {
             throw new ConnectException("this client is closed");
         }
         int used = turn.get();
         List<URI> known = servers;
-        CompletableFuture<HttpResponse<T>> sent = client.sendAsync(request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
+        CompletableFuture<HttpResponse<T>> sent =
+                client.sendAsync(request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
         try {
             return sent.get(nanos, TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
@@ -226,7 +314,9 @@ final class ApiClient {
     }
 
     private HttpRequest request(String url, String method, String body) throws IOException {
-        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(url)).header("Accept", "application/json").header("User-Agent", "pgregent");
+        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(url))
+                .header("Accept", "application/json")
+                .header("User-Agent", "pgregent");
         String token = access.token().read().strip();
         if (!token.matches("\\p{Graph}*")) {
             // The JDK would refuse it too, with the token in its message.
@@ -235,7 +325,8 @@ final class ApiClient {
             request.header("Authorization", "Bearer " + token);
         }
         if (!body.isEmpty()) {
-            request.header("Content-Type", method.equals("PATCH") ? "application/merge-patch+json" : "application/json").method(method, HttpRequest.BodyPublishers.ofString(body));
+            request.header("Content-Type", method.equals("PATCH") ? "application/merge-patch+json" : "application/json")
+                    .method(method, HttpRequest.BodyPublishers.ofString(body));
         }
         return request.build();
     }
@@ -243,10 +334,14 @@ final class ApiClient {
     /** The end and the failure of a watch are told by its response. */
     private record Lines(Consumer<JsonNode> events) implements Flow.Subscriber<String> {
         @Override
-        public void onSubscribe(Flow.Subscription subscription) { subscription.request(Long.MAX_VALUE); }
+        public void onSubscribe(Flow.Subscription subscription) {
+            subscription.request(Long.MAX_VALUE);
+        }
 
         @Override
-        public void onNext(String line) { events.accept(parse(line)); }
+        public void onNext(String line) {
+            events.accept(parse(line));
+        }
 
         @Override
         public void onError(Throwable failure) {}

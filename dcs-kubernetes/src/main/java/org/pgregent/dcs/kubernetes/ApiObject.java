@@ -1,6 +1,9 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
+import java.util.Map;
+import java.util.TreeMap;
 
 /**
  * One state of an object, or its absence.
@@ -17,21 +20,34 @@ record ApiObject(ObjectName name, JsonNode json, long askedNanos) {
         return new ApiObject(name, MissingNode.getInstance(), askedNanos);
     }
 
-    boolean exists() { return !json.isMissingNode(); }
+    boolean exists() {
+        return !json.isMissingNode();
+    }
 
-    String resourceVersion() { return json.at("/metadata/resourceVersion").asText(); }
+    String resourceVersion() {
+        return json.at("/metadata/resourceVersion").asText();
+    }
 
-    String uid() { return json.at("/metadata/uid").asText(); }
+    String uid() {
+        return json.at("/metadata/uid").asText();
+    }
 
     /** A copy. */
-    Map<String, String> annotations() { return texts("annotations"); }
+    Map<String, String> annotations() {
+        return texts("annotations");
+    }
 
     /** A copy. */
-    Map<String, String> labels() { return texts("labels"); }
+    Map<String, String> labels() {
+        return texts("labels");
+    }
 
     private Map<String, String> texts(String field) {
         Map<String, String> texts = new TreeMap<>();
-        json.path("metadata").path(field).properties().forEach(each -> texts.put(each.getKey(), each.getValue().asText()));
+        json.path("metadata")
+                .path(field)
+                .properties()
+                .forEach(each -> texts.put(each.getKey(), each.getValue().asText()));
         return texts;
     }
 }

@@ -1,6 +1,8 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.util.Map;
 
 /**
  * The next state of an object, while it is being put together.
@@ -16,7 +18,8 @@ record Edit(ApiObject before, Map<String, String> annotations, Map<String, Strin
     /** A new object, or a merge patch that the server accepts only if the object has not changed. */
     JsonNode body() {
         ObjectNode body = fields.deepCopy();
-        ObjectNode metadata = body.putObject("metadata").put("name", before.name().name());
+        ObjectNode metadata =
+                body.putObject("metadata").put("name", before.name().name());
         if (before.exists()) {
             metadata.put("resourceVersion", before.resourceVersion());
         }

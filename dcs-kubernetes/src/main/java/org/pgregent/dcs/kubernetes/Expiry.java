@@ -1,5 +1,10 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
+
 /**
  * Judges the leases of other processes, without comparing two clocks.
  *
@@ -19,7 +24,8 @@ final class Expiry {
     /** Returns when the term ends, on this process's clock. The first call starts it. */
     synchronized long end(String key, Stamp.Term term) {
         trim(ends.keySet());
-        return ends.computeIfAbsent(new Sighting(key, term), first -> System.nanoTime() + term.ttl().toNanos());
+        return ends.computeIfAbsent(
+                new Sighting(key, term), first -> System.nanoTime() + term.ttl().toNanos());
     }
 
     /** True if the pod tells of a dead container that was not known yet. */

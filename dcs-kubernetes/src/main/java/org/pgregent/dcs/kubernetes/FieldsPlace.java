@@ -1,6 +1,15 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsRefusedException;
 
 /** A key that is a JSON object, with one annotation for each field. Without any field the key is absent. */
 final class FieldsPlace extends Place {
@@ -10,7 +19,8 @@ final class FieldsPlace extends Place {
     private final boolean fillsObject;
 
     /** @param texts the fields that are stored without quotes; the others are stored as JSON */
-    FieldsPlace(String key, ObjectName object, String name, List<String> fields, Set<String> texts, boolean fillsObject) {
+    FieldsPlace(
+            String key, ObjectName object, String name, List<String> fields, Set<String> texts, boolean fillsObject) {
         super(key, object, name);
         this.fields = fields;
         this.texts = texts;
@@ -18,7 +28,9 @@ final class FieldsPlace extends Place {
     }
 
     @Override
-    List<String> annotationNames() { return fields; }
+    List<String> annotationNames() {
+        return fields;
+    }
 
     @Override
     Optional<byte[]> read(Map<String, String> annotations) {
@@ -37,15 +49,25 @@ final class FieldsPlace extends Place {
     void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
         JsonNode json = ApiClient.parse(new String(value, StandardCharsets.UTF_8));
         if (!json.isObject() || !json.properties().stream().allMatch(field -> fields.contains(field.getKey()))) {
-            throw new DcsRefusedException("in Kubernetes " + key() + " must be a JSON object with no other fields than " + fields);
+            throw new DcsRefusedException(
+                    "in Kubernetes " + key() + " must be a JSON object with no other fields than " + fields);
         }
         delete(edit);
-        fields.stream().filter(json::hasNonNull).forEach(field -> edit.annotations().put(field, texts.contains(field) ? json.get(field).asText() : json.get(field).toString()));
+        fields.stream().filter(json::hasNonNull).forEach(field -> edit.annotations()
+                .put(
+                        field,
+                        texts.contains(field)
+                                ? json.get(field).asText()
+                                : json.get(field).toString()));
     }
 
     @Override
-    void delete(Edit edit) { fields.forEach(edit.annotations()::remove); }
+    void delete(Edit edit) {
+        fields.forEach(edit.annotations()::remove);
+    }
 
     @Override
-    boolean fillsObject() { return fillsObject; }
+    boolean fillsObject() {
+        return fillsObject;
+    }
 }

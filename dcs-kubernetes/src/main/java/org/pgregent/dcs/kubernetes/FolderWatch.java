@@ -1,8 +1,24 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.Watch;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Watches the objects and pods of one folder. Hints when a key changes, its lease runs out, or a container dies; not at a renewal. */
 final class FolderWatch implements Watch {
@@ -20,11 +36,14 @@ final class FolderWatch implements Watch {
     private final Map<String, Future<?>> alarms = new HashMap<>();
 
     /** Two threads watch; the others ring alarms and complete objects. */
-    private final ScheduledThreadPoolExecutor threads = new ScheduledThreadPoolExecutor(4, work -> {
-        Thread thread = new Thread(work, "kubernetes-watch");
-        thread.setDaemon(true);
-        return thread;
-    }, new ThreadPoolExecutor.DiscardPolicy());
+    private final ScheduledThreadPoolExecutor threads = new ScheduledThreadPoolExecutor(
+            4,
+            work -> {
+                Thread thread = new Thread(work, "kubernetes-watch");
+                thread.setDaemon(true);
+                return thread;
+            },
+            new ThreadPoolExecutor.DiscardPolicy());
 
     FolderWatch(ApiClient api, Layout layout, Expiry expiry, String folder, Set<String> keys, Runnable hint) {
         this.api = api;
@@ -56,7 +75,12 @@ final class FolderWatch implements Watch {
                     }
                     companions = List.of();
                 }
-                api.watch(resource, layout.labels(folder), from.get(), seconds, event -> from.set(heard(resource, event)));
+                api.watch(
+                        resource,
+                        layout.labels(folder),
+                        from.get(),
+                        seconds,
+                        event -> from.set(heard(resource, event)));
             } catch (DcsException e) {
                 LOG.debug("{}", e.getMessage());
                 if (!from.getAndSet("").isEmpty()) {
@@ -92,10 +116,19 @@ final class FolderWatch implements Watch {
         for (Place place : places) {
             Optional<StoredKey> key = StoredKey.in(object, place).filter(stored -> exists);
             Optional.ofNullable(alarms.remove(place.key())).ifPresent(alarm -> alarm.cancel(false));
-            key.filter(stored -> place.showsRenewals(stored.value())).flatMap(StoredKey::term).ifPresent(term -> alarms.put(place.key(),
-                    threads.schedule(this::ring, expiry.end(place.key(), term) - System.nanoTime(), TimeUnit.NANOSECONDS)));
+            key.filter(stored -> place.showsRenewals(stored.value()))
+                    .flatMap(StoredKey::term)
+                    .ifPresent(term -> alarms.put(
+                            place.key(),
+                            threads.schedule(
+                                    this::ring,
+                                    expiry.end(place.key(), term) - System.nanoTime(),
+                                    TimeUnit.NANOSECONDS)));
             if (keys.contains(place.key())) {
-                String state = key.map(stored -> stored.stamped() ? stored.version().token() : "=" + new String(stored.value(), StandardCharsets.UTF_8)).orElse("");
+                String state = key.map(stored -> stored.stamped()
+                                ? stored.version().token()
+                                : "=" + new String(stored.value(), StandardCharsets.UTF_8))
+                        .orElse("");
                 news |= !state.equals(states.put(place.key(), state));
             }
         }
@@ -116,7 +149,10 @@ final class FolderWatch implements Watch {
                 api.write(edit, DcsDeadline.in(CALL));
             }
         } catch (DcsException e) {
-            LOG.warn("{} is not protected against a restart of the controller manager: {}", object.name(), e.getMessage());
+            LOG.warn(
+                    "{} is not protected against a restart of the controller manager: {}",
+                    object.name(),
+                    e.getMessage());
         }
     }
 
@@ -127,5 +163,7 @@ final class FolderWatch implements Watch {
     }
 
     @Override
-    public void close() { threads.shutdownNow(); }
+    public void close() {
+        threads.shutdownNow();
+    }
 }

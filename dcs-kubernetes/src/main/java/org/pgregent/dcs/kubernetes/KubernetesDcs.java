@@ -1,5 +1,23 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.Version;
+import org.pgregent.dcs.spi.Watch;
+import org.pgregent.dcs.spi.WriteResult;
+
 /** Keys, versions and leases in the annotations of objects. The {@link Layout} says in which. */
 final class KubernetesDcs implements Dcs {
 
@@ -38,9 +56,11 @@ final class KubernetesDcs implements Dcs {
     }
 
     @Override
-    public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout) throws DcsException {
+    public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+            throws DcsException {
         if (value.length > ANNOTATION_BYTES) {
-            throw new DcsRefusedException(key + " has " + value.length + " bytes, and Kubernetes keeps at most " + ANNOTATION_BYTES + "; shorten it");
+            throw new DcsRefusedException(key + " has " + value.length + " bytes, and Kubernetes keeps at most "
+                    + ANNOTATION_BYTES + "; shorten it");
         }
         Place place = layout.place(key);
         DcsDeadline deadline = DcsDeadline.in(timeout);
@@ -57,7 +77,8 @@ final class KubernetesDcs implements Dcs {
         });
     }
 
-    private WriteResult write(Place place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline) throws DcsException {
+    private WriteResult write(Place place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline)
+            throws DcsException {
         Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
         ObjectStore.Outcome outcome = objects.update(place, deadline, edit -> {
             if (!isAsExpected(edit.before(), place, expect)) {
@@ -71,13 +92,16 @@ final class KubernetesDcs implements Dcs {
             return new WriteResult.Conflict(version(outcome.before(), place));
         }
         leases.moved(place, lease, value);
-        return new WriteResult.Written(StoredKey.in(outcome.after().get(), place).map(StoredKey::version).orElse(new Version(stamp.version())));
+        return new WriteResult.Written(StoredKey.in(outcome.after().get(), place)
+                .map(StoredKey::version)
+                .orElse(new Version(stamp.version())));
     }
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
         Place place = layout.place(key);
-        ObjectStore.Outcome outcome = objects.deleteIf(place, DcsDeadline.in(timeout), object -> isAsExpected(object, place, expect));
+        ObjectStore.Outcome outcome =
+                objects.deleteIf(place, DcsDeadline.in(timeout), object -> isAsExpected(object, place, expect));
         Optional<Version> last = version(outcome.before(), place);
         if (outcome.after().isEmpty() && !isAsExpected(outcome.before(), place, expect)) {
             return new WriteResult.Conflict(last);
@@ -86,14 +110,17 @@ final class KubernetesDcs implements Dcs {
         return new WriteResult.Written(last.orElse(new Version("absent")));
     }
 
-    private Optional<Version> version(ApiObject object, Place place) { return leases.entry(object, place).map(DcsSnapshot.Entry::version); }
+    private Optional<Version> version(ApiObject object, Place place) {
+        return leases.entry(object, place).map(DcsSnapshot.Entry::version);
+    }
 
     private boolean isAsExpected(ApiObject object, Place place, Expect expect) {
         Optional<DcsSnapshot.Entry> entry = leases.entry(object, place);
         if (expect instanceof Expect.At at) {
             return entry.map(DcsSnapshot.Entry::version).equals(Optional.of(at.version()));
         } else if (expect instanceof Expect.HeldBy held) {
-            return entry.flatMap(DcsSnapshot.Entry::leaseId).equals(Optional.of(held.lease().id()));
+            return entry.flatMap(DcsSnapshot.Entry::leaseId)
+                    .equals(Optional.of(held.lease().id()));
         }
         return expect instanceof Expect.Anything || entry.isEmpty();
     }
@@ -118,7 +145,11 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
-        List<FolderWatch> made = keys.stream().map(layout::folderOf).distinct().map(folder -> new FolderWatch(api, layout, expiry, folder, keys, hint)).toList();
+        List<FolderWatch> made = keys.stream()
+                .map(layout::folderOf)
+                .distinct()
+                .map(folder -> new FolderWatch(api, layout, expiry, folder, keys, hint))
+                .toList();
         watches.addAll(made);
         made.forEach(watch -> watch.start(ttl));
         return () -> made.forEach(watch -> {

@@ -1,23 +1,39 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsConfig;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsProvider;
+
 /** The objects of a Kubernetes API server, laid out as Patroni does it. */
 public final class KubernetesProvider implements DcsProvider {
 
     @Override
-    public String name() { return "kubernetes"; }
+    public String name() {
+        return "kubernetes";
+    }
 
     @Override
-    public Duration shortestTtl() { return Duration.ofSeconds(4); }
+    public Duration shortestTtl() {
+        return Duration.ofSeconds(4);
+    }
 
     @Override
-public Map<String, Object> defaults() { return KubernetesSettings.DEFAULTS; }
+    public Map<String, Object> defaults() {
+        return KubernetesSettings.DEFAULTS;
+    }
 
-@Override
+    @Override
     public Dcs connect(DcsConfig config) throws DcsException {
         KubernetesSettings settings = KubernetesSettings.parse(config.settings());
         ApiAccess access = ApiAccess.find(settings, System.getenv(), ApiAccess.SERVICE_ACCOUNT);
-        OwnPod pod = new OwnPod(config.nodeName(), access.inPod() ? Optional.of(OwnPod.TERMINATION_LOG) : Optional.empty());
-        return new KubernetesDcs(new ApiClient(access, settings), new PatroniLayout(settings, pod, config.ttl()), pod, config.ttl());
+        OwnPod pod =
+                new OwnPod(config.nodeName(), access.inPod() ? Optional.of(OwnPod.TERMINATION_LOG) : Optional.empty());
+        return new KubernetesDcs(
+                new ApiClient(access, settings), new PatroniLayout(settings, pod, config.ttl()), pod, config.ttl());
     }
 
     /** Checks the section only, because a file for pods is usually checked outside of them. */

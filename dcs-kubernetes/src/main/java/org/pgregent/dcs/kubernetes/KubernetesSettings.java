@@ -1,16 +1,47 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.pgregent.dcs.spi.DcsRefusedException;
+
 /**
  * The section {@code kubernetes} of the configuration. Unknown keys are ignored; the agent warns of them.
  *
  * @param ports as they stand in the leader's Endpoints
  */
-record KubernetesSettings(String namespace, Labels labels, boolean useEndpoints, Optional<String> podIp, List<Map<String, Object>> ports,
-        Optional<Path> kubeconfig, Optional<String> context, Optional<Path> cacert, boolean bypassApiService, Set<Integer> retriableHttpCodes) {
+record KubernetesSettings(
+        String namespace,
+        Labels labels,
+        boolean useEndpoints,
+        Optional<String> podIp,
+        List<Map<String, Object>> ports,
+        Optional<Path> kubeconfig,
+        Optional<String> context,
+        Optional<Path> cacert,
+        boolean bypassApiService,
+        Set<Integer> retriableHttpCodes) {
 
     /** {@code scope}, {@code role} and {@code temporaryRole} are names of labels; the last three are values of the role label. */
-    record Labels(Map<String, String> all, Map<String, String> bootstrap, String scope, String role, Optional<String> temporaryRole,
-            String leader, String follower, String standbyLeader) {}
+    record Labels(
+            Map<String, String> all,
+            Map<String, String> bootstrap,
+            String scope,
+            String role,
+            Optional<String> temporaryRole,
+            String leader,
+            String follower,
+            String standbyLeader) {}
 
     static final Map<String, Object> DEFAULTS = Map.of(
             "namespace", "default",
@@ -24,7 +55,8 @@ record KubernetesSettings(String namespace, Labels labels, boolean useEndpoints,
 
     private static final String WORD = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?";
     private static final String LABEL_NAME = "([-a-z0-9.]{1,253}/)?" + WORD;
-    private static final String WORD_REMEDY = "use at most 63 letters, digits, '-', '_' or '.', with a letter or digit at both ends";
+    private static final String WORD_REMEDY =
+            "use at most 63 letters, digits, '-', '_' or '.', with a letter or digit at both ends";
 
     static KubernetesSettings parse(Map<String, Object> section) throws DcsRefusedException {
         Parser parser = new Parser(section, new ArrayList<>());
@@ -38,14 +70,33 @@ record KubernetesSettings(String namespace, Labels labels, boolean useEndpoints,
     private record Parser(Map<String, Object> section, List<String> problems) {
 
         KubernetesSettings parse() {
-            Labels labels = new Labels(labels("labels"), labels("bootstrap_labels"), word("scope_label", LABEL_NAME), word("role_label", LABEL_NAME),
+            Labels labels = new Labels(
+                    labels("labels"),
+                    labels("bootstrap_labels"),
+                    word("scope_label", LABEL_NAME),
+                    word("role_label", LABEL_NAME),
                     text("tmp_role_label").map(given -> word("tmp_role_label", LABEL_NAME)),
-                    word("leader_label_value", WORD), word("follower_label_value", WORD), word("standby_leader_label_value", WORD));
+                    word("leader_label_value", WORD),
+                    word("follower_label_value", WORD),
+                    word("standby_leader_label_value", WORD));
             boolean useEndpoints = flag("use_endpoints");
-Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
-            podIp.ifPresent(ip -> fits("pod_ip", ip, "(?!127\\.|::1$)([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)",
+            Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
+            podIp.ifPresent(ip -> fits(
+                    "pod_ip",
+                    ip,
+                    "(?!127\\.|::1$)([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)",
                     "write the pod's IP address; Endpoints take no name and no loopback address"));
-            return new KubernetesSettings(word("namespace", WORD), labels, useEndpoints, podIp, ports(), path("kubeconfig"), text("context"), path("cacert"), flag("bypass_api_service"), codes());
+            return new KubernetesSettings(
+                    word("namespace", WORD),
+                    labels,
+                    useEndpoints,
+                    podIp,
+                    ports(),
+                    path("kubeconfig"),
+                    text("context"),
+                    path("cacert"),
+                    flag("bypass_api_service"),
+                    codes());
         }
 
         private Map<String, String> labels(String key) {
@@ -55,7 +106,8 @@ Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
             } else {
                 problem(key, section.get(key), "write a map such as {application: patroni}");
             }
-            labels.forEach((name, value) -> fits(key, name + "=" + value, LABEL_NAME + "=(" + WORD + ")?", WORD_REMEDY));
+            labels.forEach(
+                    (name, value) -> fits(key, name + "=" + value, LABEL_NAME + "=(" + WORD + ")?", WORD_REMEDY));
             return labels;
         }
 
@@ -68,7 +120,13 @@ Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
                 if (!port.isObject() || number < 1 || number > 65535) {
                     problem("ports", given, "write a list such as [{name: postgresql, port: 5432}]");
                 }
-                ports.add(Map.of("name", port.path("name").asText(""), "port", number, "protocol", port.path("protocol").asText("TCP")));
+                ports.add(Map.of(
+                        "name",
+                        port.path("name").asText(""),
+                        "port",
+                        number,
+                        "protocol",
+                        port.path("protocol").asText("TCP")));
             }
             return ports;
         }
@@ -77,13 +135,20 @@ Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
         private Set<Integer> codes() {
             String key = "retriable_http_codes";
             return Stream.of(text(key).orElse("").split("[\\[\\], ]+"))
-                    .filter(code -> !code.isEmpty() && fits(key, code, "(?!404|409)[45][0-9][0-9]", "write codes from 400 to 599, but not 404 or 409, which are answers"))
-                    .map(Integer::valueOf).collect(Collectors.toSet());
+                    .filter(code -> !code.isEmpty()
+                            && fits(
+                                    key,
+                                    code,
+                                    "(?!404|409)[45][0-9][0-9]",
+                                    "write codes from 400 to 599, but not 404 or 409, which are answers"))
+                    .map(Integer::valueOf)
+                    .collect(Collectors.toSet());
         }
 
         private boolean flag(String key) {
             String text = text(key).orElseThrow();
-            return fits(key, text, "(?i)true|yes|on|1|false|no|off|0", "write true or false") && text.matches("(?i)true|yes|on|1");
+            return fits(key, text, "(?i)true|yes|on|1|false|no|off|0", "write true or false")
+                    && text.matches("(?i)true|yes|on|1");
         }
 
         private String word(String key, String pattern) {
@@ -102,7 +167,10 @@ Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
         }
 
         private Optional<String> text(String key) {
-            return Stream.of(section, DEFAULTS).map(values -> Objects.toString(values.get(key), "").strip()).filter(text -> !text.isEmpty()).findFirst();
+            return Stream.of(section, DEFAULTS)
+                    .map(values -> Objects.toString(values.get(key), "").strip())
+                    .filter(text -> !text.isEmpty())
+                    .findFirst();
         }
 
         private boolean fits(String key, String text, String pattern, String remedy) {

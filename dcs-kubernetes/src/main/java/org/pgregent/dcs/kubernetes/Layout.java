@@ -1,5 +1,9 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.util.List;
+import java.util.Map;
+import org.pgregent.dcs.spi.DcsRefusedException;
+
 /** Maps keys to objects. A folder is the path of one cluster, such as {@code /service/main}. */
 interface Layout {
 
@@ -26,5 +30,7 @@ interface Layout {
     }
 
     /** Objects without keys that are created if the account may. */
-    default List<Edit> companions(String folder) { return List.of(); }
+    default List<Edit> companions(String folder) {
+        return List.of();
+    }
 }

@@ -1,6 +1,21 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.Lease;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Grants, renews and ends this process's leases, and tells which stored keys still count. */
 final class Leases {
@@ -41,13 +56,17 @@ final class Leases {
         }
     }
 
-    Optional<OwnLease> living(String id) { return Optional.ofNullable(own.get(id)).filter(lease -> !lease.isOver()); }
+    Optional<OwnLease> living(String id) {
+        return Optional.ofNullable(own.get(id)).filter(lease -> !lease.isOver());
+    }
 
     /** The key as callers see it: absent if its lease is over. */
     Optional<DcsSnapshot.Entry> entry(ApiObject object, Place place) {
         return StoredKey.in(object, place).flatMap(key -> {
             Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.askedNanos()));
-            return key.term().isEmpty() || lease.isPresent() || place.outlivesLease() ? Optional.of(key.on(lease)) : Optional.empty();
+            return key.term().isEmpty() || lease.isPresent() || place.outlivesLease()
+                    ? Optional.of(key.on(lease))
+                    : Optional.empty();
         });
     }
 
@@ -68,7 +87,10 @@ final class Leases {
         long began = System.nanoTime();
         pod.confirm(objects.get(pod.name(), deadline), Map.of());
         own.values().removeIf(OwnLease::isOver);
-        Lease lease = new Lease(process + count.incrementAndGet(), Duration.ofSeconds(ttl.minusNanos(1).toSeconds() + 1), Duration.ZERO);
+        Lease lease = new Lease(
+                process + count.incrementAndGet(),
+                Duration.ofSeconds(ttl.minusNanos(1).toSeconds() + 1),
+                Duration.ZERO);
         own.put(lease.id(), new OwnLease(lease, pod.mark(), began));
         return lease;
     }
@@ -94,7 +116,9 @@ final class Leases {
         }
         for (OwnLease.Held held : lease.keys()) {
             if (held.place().outlivesLease() && (confirmed || held.place().showsRenewals(held.value()))) {
-                confirmed = confirmed ? writeAgainIfPossible(lease, held, deadline) : writeAgain(lease, held, deadline).after().isPresent();
+                confirmed = confirmed
+                        ? writeAgainIfPossible(lease, held, deadline)
+                        : writeAgain(lease, held, deadline).after().isPresent();
             }
         }
         if (!confirmed) {
@@ -123,12 +147,20 @@ final class Leases {
         return true;
     }
 
-    private ObjectStore.Outcome writeAgain(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) throws DcsException {
+    private ObjectStore.Outcome writeAgain(OwnLease lease, OwnLease.Held held, DcsDeadline deadline)
+            throws DcsException {
         ObjectStore.Change renewal = edit -> {
             // An unchanged value without a fitting stamp: an operator or kubectl has touched the annotations.
-            Optional<StoredKey> key = StoredKey.in(edit.before(), held.place()).filter(now -> now.stamped() ? now.isOn(lease.lease()) : held.sure() && Arrays.equals(now.value(), held.value()));
+            Optional<StoredKey> key = StoredKey.in(edit.before(), held.place())
+                    .filter(now -> now.stamped()
+                            ? now.isOn(lease.lease())
+                            : held.sure() && Arrays.equals(now.value(), held.value()));
             if (key.isPresent()) {
-                objects.set(edit, held.place(), key.get().value(), new Stamp(key.get().version().token(), Optional.of(lease.term())));
+                objects.set(
+                        edit,
+                        held.place(),
+                        key.get().value(),
+                        new Stamp(key.get().version().token(), Optional.of(lease.term())));
             }
             return key.isPresent();
         };
@@ -136,7 +168,8 @@ final class Leases {
         try {
             outcome = objects.update(held.place(), deadline, renewal);
         } catch (DcsIndeterminateException unknown) {
-            if (deadline.leftNanos() < deadline.timeout().toNanos() / 4 || Thread.currentThread().isInterrupted()) {
+            if (deadline.leftNanos() < deadline.timeout().toNanos() / 4
+                    || Thread.currentThread().isInterrupted()) {
                 throw unknown;
             }
             // An earlier try may have arrived and caused a conflict. To renew twice does no harm.
@@ -159,7 +192,9 @@ final class Leases {
         if (lease != null) {
             lease.end();
             for (OwnLease.Held held : lease.keys()) {
-                objects.deleteIf(held.place(), deadline, object -> StoredKey.in(object, held.place()).filter(key -> key.isOn(asked)).isPresent());
+                objects.deleteIf(held.place(), deadline, object -> StoredKey.in(object, held.place())
+                        .filter(key -> key.isOn(asked))
+                        .isPresent());
             }
         }
         return own.remove(asked.id()) != null;

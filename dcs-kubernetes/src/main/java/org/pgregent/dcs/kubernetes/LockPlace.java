@@ -1,13 +1,26 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import org.pgregent.dcs.spi.DcsException;
 
 /** The key {@code leader}, with the annotations by which Patroni judges its lease. In Endpoints the same write routes the Service. */
 class LockPlace extends Place {
 
     static final String HOLDER = "leader";
 
-    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd'T'HH:mm:ss.SSSSSSxxx", Locale.ROOT).withZone(ZoneOffset.UTC);
+    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
+                    "yyyy-MM-dd'T'HH:mm:ss.SSSSSSxxx", Locale.ROOT)
+            .withZone(ZoneOffset.UTC);
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -21,7 +34,9 @@ class LockPlace extends Place {
     }
 
     @Override
-    List<String> annotationNames() { return List.of(HOLDER, "renewTime"); }
+    List<String> annotationNames() {
+        return List.of(HOLDER, "renewTime");
+    }
 
     @Override
     Optional<byte[]> read(Map<String, String> annotations) {
@@ -30,7 +45,10 @@ class LockPlace extends Place {
 
     @Override
     Optional<Duration> foreignTtl(Map<String, String> annotations) {
-        return Optional.of(number(annotations, "ttl").filter(seconds -> seconds > 0).map(Duration::ofSeconds).orElse(usualTtl));
+        return Optional.of(number(annotations, "ttl")
+                .filter(seconds -> seconds > 0)
+                .map(Duration::ofSeconds)
+                .orElse(usualTtl));
     }
 
     @Override
@@ -41,7 +59,9 @@ class LockPlace extends Place {
         super.write(edit, value, ttl);
         if (!Objects.equals(former, annotations.get(HOLDER))) {
             annotations.put("acquireTime", now);
-            annotations.put("transitions", Long.toString(number(annotations, "transitions").orElse(-1L) + 1));
+            annotations.put(
+                    "transitions",
+                    Long.toString(number(annotations, "transitions").orElse(-1L) + 1));
         }
         annotations.put("renewTime", now);
         annotations.put("ttl", Long.toString(ttl.orElse(usualTtl).toSeconds()));
@@ -79,11 +99,18 @@ class LockPlace extends Place {
         if (former.isObject() && former.path("uid").asText().equals(own.uid())) {
             address.set("targetRef", former);
         } else {
-            address.putObject("targetRef").put("kind", "Pod").put("name", own.name().name()).put("namespace", settings.namespace()).put("resourceVersion", own.resourceVersion()).put("uid", own.uid());
+            address.putObject("targetRef")
+                    .put("kind", "Pod")
+                    .put("name", own.name().name())
+                    .put("namespace", settings.namespace())
+                    .put("resourceVersion", own.resourceVersion())
+                    .put("uid", own.uid());
         }
     }
 
     private static Optional<Long> number(Map<String, String> annotations, String name) {
-        return Optional.ofNullable(annotations.get(name)).filter(text -> text.matches("[0-9]{1,9}")).map(Long::valueOf);
+        return Optional.ofNullable(annotations.get(name))
+                .filter(text -> text.matches("[0-9]{1,9}"))
+                .map(Long::valueOf);
     }
 }

@@ -1,5 +1,14 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Predicate;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsException;
+
 /** Reads objects, and changes them by compare-and-set. */
 final class ObjectStore {
 
@@ -32,7 +41,9 @@ final class ObjectStore {
         return found;
     }
 
-    ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException { return remember(api.get(name, deadline)); }
+    ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException {
+        return remember(api.get(name, deadline));
+    }
 
     Outcome update(Place place, DcsDeadline deadline, Change change) throws DcsException {
         Optional<ApiObject> guess = remembered(place.object());
@@ -77,7 +88,8 @@ final class ObjectStore {
 
     private synchronized ApiObject remember(ApiObject object) {
         ApiObject known = last.get(object.name());
-        boolean otherPod = object.name().resource() == ObjectName.Resource.PODS && !object.name().equals(pod.name());
+        boolean otherPod = object.name().resource() == ObjectName.Resource.PODS
+                && !object.name().equals(pod.name());
         if (!otherPod && (known == null || object.askedNanos() - known.askedNanos() > 0)) {
             last.put(object.name(), object);
             layout.seen(object);

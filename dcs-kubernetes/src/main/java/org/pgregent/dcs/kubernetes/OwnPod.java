@@ -1,5 +1,17 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
 /**
  * The pod and the container in which this agent runs.
  *
@@ -27,27 +39,38 @@ final class OwnPod {
         this.known = ApiObject.absent(this.name, 0);
     }
 
-    ObjectName name() { return name; }
+    ObjectName name() {
+        return name;
+    }
 
     /** As it was at the last {@link #confirm}. */
-    ApiObject known() { return known; }
+    ApiObject known() {
+        return known;
+    }
 
     /** Empty if the end of this container cannot be seen, or does not prove that PostgreSQL has ended. */
-    String mark() { return mark; }
+    String mark() {
+        return mark;
+    }
 
     /** After a forced deletion this process may live on beside a new pod of its name, and must not speak for that one. */
     synchronized void confirm(ApiObject pod, Map<String, String> labels) throws DcsUnavailableException {
         if (!pod.exists()) {
-            throw complaint("there is no pod '" + name.name() + "'; name must be the name of this agent's pod, and kubernetes.namespace its namespace");
+            throw complaint("there is no pod '" + name.name()
+                    + "'; name must be the name of this agent's pod, and kubernetes.namespace its namespace");
         }
         if (terminationLog.isPresent() && known.exists() && !known.uid().equals(pod.uid())) {
-            throw complaint("the pod '" + name.name() + "' of this agent was deleted, and a new pod has its name; end this process");
+            throw complaint("the pod '" + name.name()
+                    + "' of this agent was deleted, and a new pod has its name; end this process");
         }
         if (!pod.labels().entrySet().containsAll(labels.entrySet())) {
-            throw complaint("the pod '" + name.name() + "' has the labels " + pod.labels() + ", so the other members do not see it; give it " + labels);
+            throw complaint("the pod '" + name.name() + "' has the labels " + pod.labels()
+                    + ", so the other members do not see it; give it " + labels);
         }
-        // Only in a process namespace of its own does the kernel end all processes before the container counts as ended.
-        boolean alone = !pod.json().at("/spec/shareProcessNamespace").asBoolean() && !pod.json().at("/spec/hostPID").asBoolean();
+        // Only in a process namespace of its own does the kernel end all processes before the container counts as
+        // ended.
+        boolean alone = !pod.json().at("/spec/shareProcessNamespace").asBoolean()
+                && !pod.json().at("/spec/hostPID").asBoolean();
         if (!known.exists() && alone) {
             mark = terminationLog.map(OwnPod::markIn).orElse("");
         }
@@ -69,7 +92,10 @@ final class OwnPod {
             Files.writeString(log, MARK_WORDS + fresh + "\n", StandardOpenOption.APPEND);
             return fresh;
         } catch (IOException e) {
-            LOG.info("{} cannot be written ({}): if this container is killed, a failover waits for ttl", log, e.toString());
+            LOG.info(
+                    "{} cannot be written ({}): if this container is killed, a failover waits for ttl",
+                    log,
+                    e.toString());
             return "";
         }
     }

@@ -1,5 +1,17 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.dcs.spi.DcsRefusedException;
+
 /** Patroni's objects and annotations; docs/stores.md has the table. */
 final class PatroniLayout implements Layout {
 
@@ -7,7 +19,8 @@ final class PatroniLayout implements Layout {
     static final String SPARED = "control-plane.alpha.kubernetes.io/leader";
 
     private static final String MEMBERS = "/members/";
-    private static final Pattern KEY = Pattern.compile("(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover)|(.*)/members/[^/]+");
+    private static final Pattern KEY = Pattern.compile(
+            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover)|(.*)/members/[^/]+");
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -44,14 +57,19 @@ final class PatroniLayout implements Layout {
         if (key.startsWith(folder + MEMBERS)) {
             return member(folder, key.substring(key.lastIndexOf('/') + 1));
         }
-        return fixed(folder).filter(place -> place.key().equals(key)).findFirst().orElseThrow(() -> new DcsRefusedException("Kubernetes has no place for the key " + key));
+        return fixed(folder)
+                .filter(place -> place.key().equals(key))
+                .findFirst()
+                .orElseThrow(() -> new DcsRefusedException("Kubernetes has no place for the key " + key));
     }
 
     @Override
     public List<Place> places(String folder, ApiObject object) {
         return object.name().resource() == ObjectName.Resource.PODS
                 ? List.of(member(folder, object.name().name()))
-                : fixed(folder).filter(place -> place.object().equals(object.name())).toList();
+                : fixed(folder)
+                        .filter(place -> place.object().equals(object.name()))
+                        .toList();
     }
 
     private Stream<Place> fixed(String folder) {
@@ -60,17 +78,34 @@ final class PatroniLayout implements Layout {
         List<String> order = List.of("leader", "member", "scheduled_at");
         return Stream.of(
                 new LockPlace(folder + "/leader", lock, settings, pod, usualTtl),
-                new FieldsPlace(folder + "/status", lock, "status", List.of("optime", "slots", "retain_slots", "regent_timeline"), Set.of(), false),
+                new FieldsPlace(
+                        folder + "/status",
+                        lock,
+                        "status",
+                        List.of("optime", "slots", "retain_slots", "regent_timeline"),
+                        Set.of(),
+                        false),
                 new Place(folder + "/failsafe", lock, "failsafe"),
                 new Place(folder + "/config", config, "config"),
                 new Place(folder + "/initialize", config, "initialize"),
                 new Place(folder + "/history", config, "history"),
-                new FieldsPlace(folder + "/sync", object(folder, "-sync"), "sync", List.of("leader", "quorum", "sync_standby"), Set.of("leader", "sync_standby"), true),
-                new FieldsPlace(folder + "/failover", object(folder, "-failover"), "failover", order, Set.copyOf(order), true));
+                new FieldsPlace(
+                        folder + "/sync",
+                        object(folder, "-sync"),
+                        "sync",
+                        List.of("leader", "quorum", "sync_standby"),
+                        Set.of("leader", "sync_standby"),
+                        true),
+                new FieldsPlace(
+                        folder + "/failover", object(folder, "-failover"), "failover", order, Set.copyOf(order), true));
     }
 
     private Place member(String folder, String name) {
-        return new PodPlace(folder + MEMBERS + name, new ObjectName(ObjectName.Resource.PODS, name), settings.labels(), () -> name.equals(holders.get(lock(folder))));
+        return new PodPlace(
+                folder + MEMBERS + name,
+                new ObjectName(ObjectName.Resource.PODS, name),
+                settings.labels(),
+                () -> name.equals(holders.get(lock(folder))));
     }
 
     @Override
@@ -85,7 +120,8 @@ final class PatroniLayout implements Layout {
         ObjectName name = edit.before().name();
         String owner = edit.labels().getOrDefault(settings.labels().scope(), scope(folder));
         if (!owner.equals(scope(folder))) {
-            throw new DcsRefusedException(name + " belongs to the cluster '" + owner + "'; choose another scope than '" + scope(folder) + "'");
+            throw new DcsRefusedException(name + " belongs to the cluster '" + owner + "'; choose another scope than '"
+                    + scope(folder) + "'");
         }
         edit.labels().putAll(labels(folder));
         // Never on the lock: with this annotation its address would not reach the Service.
@@ -97,18 +133,25 @@ final class PatroniLayout implements Layout {
     /** Patroni protects SCOPE-config by a Service, and tools look for it. */
     @Override
     public List<Edit> companions(String folder) {
-        Edit service = Edit.of(ApiObject.absent(new ObjectName(ObjectName.Resource.SERVICES, object(folder, "-config").name()), 0));
+        Edit service = Edit.of(ApiObject.absent(
+                new ObjectName(
+                        ObjectName.Resource.SERVICES, object(folder, "-config").name()),
+                0));
         service.labels().putAll(labels(folder));
         service.fields().putObject("spec").put("clusterIP", "None");
         return settings.useEndpoints() ? List.of(service) : List.of();
     }
 
-    private ObjectName lock(String folder) { return object(folder, settings.useEndpoints() ? "" : "-leader"); }
+    private ObjectName lock(String folder) {
+        return object(folder, settings.useEndpoints() ? "" : "-leader");
+    }
 
     private ObjectName object(String folder, String suffix) {
         return new ObjectName(resource(), scope(folder).replace('_', '-') + suffix);
     }
 
     /** The top-level setting {@code namespace}, which comes before it, means nothing in Kubernetes. */
-    private static String scope(String folder) { return folder.substring(folder.lastIndexOf('/') + 1); }
+    private static String scope(String folder) {
+        return folder.substring(folder.lastIndexOf('/') + 1);
+    }
 }

@@ -1,5 +1,12 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.dcs.spi.DcsException;
+
 /** Where and how one key is stored. This class stores it as the text of one annotation; subclasses do more. */
 class Place {
 
@@ -13,14 +20,22 @@ class Place {
         this.name = name;
     }
 
-    final String key() { return key; }
+    final String key() {
+        return key;
+    }
 
-    final ObjectName object() { return object; }
+    final ObjectName object() {
+        return object;
+    }
 
-    final String stampName() { return "pgregent.org/" + name; }
+    final String stampName() {
+        return "pgregent.org/" + name;
+    }
 
     /** All annotations that make up the key. */
-    List<String> annotationNames() { return List.of(name); }
+    List<String> annotationNames() {
+        return List.of(name);
+    }
 
     Optional<byte[]> read(Map<String, String> annotations) {
         return Optional.ofNullable(annotations.get(name)).map(text -> text.getBytes(StandardCharsets.UTF_8));
@@ -31,17 +46,27 @@ class Place {
         edit.annotations().put(name, new String(value, StandardCharsets.UTF_8));
     }
 
-    void delete(Edit edit) { edit.annotations().remove(name); }
+    void delete(Edit edit) {
+        edit.annotations().remove(name);
+    }
 
     /** Whether no other key is in the object and no renewal changes it. Then its resourceVersion is the key's version. */
-    boolean fillsObject() { return false; }
+    boolean fillsObject() {
+        return false;
+    }
 
     /** The ttl of the key if another program has written it. */
-    Optional<Duration> foreignTtl(Map<String, String> annotations) { return Optional.empty(); }
+    Optional<Duration> foreignTtl(Map<String, String> annotations) {
+        return Optional.empty();
+    }
 
     /** Whether the key stays, without a lease, when its lease has run out. */
-    boolean outlivesLease() { return false; }
+    boolean outlivesLease() {
+        return false;
+    }
 
     /** Whether others need to see that the lease of this value is renewed. */
-    boolean showsRenewals(byte[] value) { return true; }
+    boolean showsRenewals(byte[] value) {
+        return true;
+    }
 }

@@ -1,10 +1,21 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
+import org.pgregent.dcs.spi.DcsException;
+
 /** A key below {@code members}: the annotation {@code status} of a pod, and the labels by which Services select the pod. */
 final class PodPlace extends Place {
 
     private static final Set<String> LEADING = Set.of("primary", "promoted", "standby_leader");
-    private static final Set<String> BOOTSTRAPPING = Set.of("initializing new cluster", "running custom bootstrap script", "starting after custom bootstrap", "creating replica");
+    private static final Set<String> BOOTSTRAPPING = Set.of(
+            "initializing new cluster",
+            "running custom bootstrap script",
+            "starting after custom bootstrap",
+            "creating replica");
 
     private final KubernetesSettings.Labels names;
     private final BooleanSupplier holdsLock;
@@ -17,11 +28,15 @@ final class PodPlace extends Place {
 
     /** As in Patroni, a member is listed for as long as its pod exists. */
     @Override
-    boolean outlivesLease() { return true; }
+    boolean outlivesLease() {
+        return true;
+    }
 
     /** No node waits for the lease of a replica. So an idle replica does not write to its pod, which many controllers watch. */
     @Override
-    boolean showsRenewals(byte[] value) { return !field(value, "role").equals("replica"); }
+    boolean showsRenewals(byte[] value) {
+        return !field(value, "role").equals("replica");
+    }
 
     @Override
     void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
@@ -53,6 +68,8 @@ final class PodPlace extends Place {
     }
 
     private static String field(byte[] value, String name) {
-        return ApiClient.parse(new String(value, StandardCharsets.UTF_8)).path(name).asText();
+        return ApiClient.parse(new String(value, StandardCharsets.UTF_8))
+                .path(name)
+                .asText();
     }
 }

@@ -1,8 +1,15 @@
 package org.pgregent.dcs.kubernetes;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.HexFormat;
+import java.util.Map;
+import java.util.Optional;
 
 /**
  * The version and the lease of one key, in an annotation beside it. Kubernetes has no leases, and one version for all keys of an object.
@@ -22,28 +29,40 @@ record Stamp(String version, Optional<Term> term) {
 
     private static final SecureRandom RANDOM = new SecureRandom();
 
-    static String random() { return HexFormat.of().toHexDigits(RANDOM.nextLong()); }
+    static String random() {
+        return HexFormat.of().toHexDigits(RANDOM.nextLong());
+    }
 
     static Optional<Stamp> read(Place place, Map<String, String> annotations) {
         JsonNode json = ApiClient.parse(annotations.getOrDefault(place.stampName(), ""));
         if (!json.path("sum").asText().equals(checksum(place, annotations))) {
             return Optional.empty();
         }
-        Term term = new Term(json.path("lease").asText(), Duration.ofSeconds(json.path("ttl").asInt()), json.path("renewal").asLong(), json.path("container").asText());
-        return Optional.of(new Stamp(json.path("version").asText(), json.has("lease") ? Optional.of(term) : Optional.empty()));
+        Term term = new Term(
+                json.path("lease").asText(),
+                Duration.ofSeconds(json.path("ttl").asInt()),
+                json.path("renewal").asLong(),
+                json.path("container").asText());
+        return Optional.of(
+                new Stamp(json.path("version").asText(), json.has("lease") ? Optional.of(term) : Optional.empty()));
     }
 
     /** Call it after the key's own annotations are set. */
     void write(Place place, Map<String, String> annotations) {
-        ObjectNode json = ApiClient.JSON.createObjectNode().put("version", version).put("sum", checksum(place, annotations));
-        term.ifPresent(t -> json.put("lease", t.lease()).put("ttl", t.ttl().toSeconds()).put("renewal", t.renewal()).put("container", t.container()));
+        ObjectNode json =
+                ApiClient.JSON.createObjectNode().put("version", version).put("sum", checksum(place, annotations));
+        term.ifPresent(t -> json.put("lease", t.lease())
+                .put("ttl", t.ttl().toSeconds())
+                .put("renewal", t.renewal())
+                .put("container", t.container()));
         annotations.put(place.stampName(), json.toString());
     }
 
     static String checksum(Place place, Map<String, String> annotations) {
         try {
             MessageDigest digest = MessageDigest.getInstance("SHA-256");
-            place.annotationNames().forEach(name -> digest.update((annotations.get(name) + "\0").getBytes(StandardCharsets.UTF_8)));
+            place.annotationNames()
+                    .forEach(name -> digest.update((annotations.get(name) + "\0").getBytes(StandardCharsets.UTF_8)));
             return HexFormat.of().formatHex(digest.digest(), 0, 8);
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("every JDK has SHA-256", e);

@@ -1,5 +1,11 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.Version;
+
 /**
  * A key as it stands in an object, whether its lease lives or not.
  *
@@ -16,11 +22,20 @@ record StoredKey(Place place, byte[] value, Version version, Optional<Stamp.Term
                 String sum = Stamp.checksum(place, annotations);
                 return new Stamp(sum, place.foreignTtl(annotations).map(ttl -> new Stamp.Term(sum, ttl, 0, "")));
             });
-            return new StoredKey(place, value, new Version(place.fillsObject() ? object.resourceVersion() : stamp.version()), stamp.term(), own.isPresent());
+            return new StoredKey(
+                    place,
+                    value,
+                    new Version(place.fillsObject() ? object.resourceVersion() : stamp.version()),
+                    stamp.term(),
+                    own.isPresent());
         });
     }
 
-    boolean isOn(Lease lease) { return term.filter(t -> t.lease().equals(lease.id())).isPresent(); }
+    boolean isOn(Lease lease) {
+        return term.filter(t -> t.lease().equals(lease.id())).isPresent();
+    }
 
-    DcsSnapshot.Entry on(Optional<String> leaseId) { return new DcsSnapshot.Entry(value, version, leaseId); }
+    DcsSnapshot.Entry on(Optional<String> leaseId) {
+        return new DcsSnapshot.Entry(value, version, leaseId);
+    }
 }

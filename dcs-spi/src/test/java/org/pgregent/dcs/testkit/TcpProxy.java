@@ -35,6 +35,7 @@ public final class TcpProxy implements AutoCloseable {
     private final int target;
     private final int port;
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
+    private final Set<Link> silent = ConcurrentHashMap.newKeySet();
     private final Object gate = new Object();
     private boolean holding;
     private boolean closed;
@@ -104,6 +105,11 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
+    /** The connections that are open now lose all data from here on, as if a firewall had forgotten them. New ones work. */
+    public void silenceOpenConnections() {
+        silent.addAll(links);
+    }
+
     /** Delays all data by this time. */
     public void delay(Duration by) {
         synchronized (gate) {
@@ -159,7 +165,7 @@ public final class TcpProxy implements AutoCloseable {
         try {
             for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
                 waitAtGate();
-                out.write(buffer, 0, n);
+                out.write(buffer, 0, silent.contains(link) ? 0 : n);
                 out.flush();
             }
             waitAtGate();

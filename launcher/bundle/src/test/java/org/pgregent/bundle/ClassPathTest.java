@@ -39,6 +39,7 @@ class ClassPathTest {
     private static final List<Store> STORES = List.of(
             new Store("dcs-consul", "consul-api", Set.of("consul-", "httpclient", "httpcore", "gson")),
             new Store("dcs-etcd", "jetcd-core", Set.of("jetcd-", "grpc-", "vertx-", "protobuf-", "failsafe")),
+            new Store("dcs-kubernetes", "jackson-databind", Set.of()),
             new Store(
                     "dcs-zookeeper", "curator-framework", Set.of("curator-", "zookeeper", "snappy-", "metrics-core")));
 

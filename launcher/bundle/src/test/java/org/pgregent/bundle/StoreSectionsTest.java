@@ -62,6 +62,11 @@ class StoreSectionsTest {
                         "etcd3: {host: localhost, colour: red}",
                         List.of("etcd3.colour is not a known key and is ignored")),
                 Arguments.of("etcd3: {hosts: ['127.0.0.1:x']}", List.of("etcd3.hosts", "127.0.0.1:x")),
+                Arguments.of(
+                        "kubernetes: {labels: {app: 'a b'}, use_endpoints: true, pod_ip: 127.0.0.1}",
+                        List.of(
+                                "kubernetes.labels has 'app=a b'; use at most 63",
+                                "kubernetes.pod_ip has '127.0.0.1'; write the pod's")),
                 Arguments.of("etcd3: {srv: [a]}", List.of("etcd3.srv")),
                 Arguments.of(
                         "consul: {url: 'ftp://127.0.0.1'}",

@@ -121,7 +121,7 @@ class ConfigFuzzTest {
     /** Without the stores' sections, so that no server is contacted. */
     private static Document withoutStores(Document document) {
         Document rest = document;
-        for (String store : List.of("consul", "etcd", "etcd3", "zookeeper")) {
+        for (String store : List.of("consul", "etcd", "etcd3", "kubernetes", "zookeeper")) {
             rest = rest.without(List.of(store));
         }
         return rest;

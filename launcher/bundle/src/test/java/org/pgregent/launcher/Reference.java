@@ -61,6 +61,7 @@ final class Reference {
         TITLES.put("regent", "regent: ours alone, others ignore it");
         TITLES.put("etcd3", "etcd3 (the section etcd has the same keys)");
         TITLES.put("consul", "consul");
+        TITLES.put("kubernetes", "kubernetes");
         TITLES.put("zookeeper", "zookeeper");
         TITLES.put("citus", "citus");
     }
@@ -101,8 +102,7 @@ final class Reference {
             table(bySection.getOrDefault(section, List.of()), section, text);
         });
         text.append("\n## Stores of Patroni's that are not here\n\n")
-                .append(
-                        "A node whose first section of a store, by the alphabet, is `exhibitor`, `kubernetes` or `raft` does")
+                .append("A node whose first section of a store, by the alphabet, is `exhibitor` or `raft` does")
                 .append(
                         " not start:\nanother store in its place would be a second one beside that of the other nodes.\n")
                 .append("\n## The cluster's configuration\n\n")

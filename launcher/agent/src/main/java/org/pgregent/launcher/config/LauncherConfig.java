@@ -40,7 +40,7 @@ public record LauncherConfig(
         LogConfig log,
         Document document) {
 
-    /** Of Patroni's; it takes the first section in the order of the alphabet, and so do we. */
+    /** Patroni takes the first section by the alphabet. So these are refused, not passed over, if no jar answers for them. */
     public static final List<String> FOREIGN_STORES = List.of("exhibitor", "kubernetes", "raft");
 
     /** Of the keys that the cluster's configuration has too, those that {@link PostgresSection} reads. */

@@ -19,7 +19,7 @@ import org.pgregent.launcher.config.Key.Draft;
  */
 final class StoreKeys {
 
-    static final List<Key> ALL = Stream.of(consul(), etcd("etcd"), etcd("etcd3"), zookeeper(), others())
+    static final List<Key> ALL = Stream.of(consul(), etcd("etcd"), etcd("etcd3"), kubernetes(), zookeeper(), others())
             .flatMap(List::stream)
             .map(Draft::build)
             .toList();
@@ -78,6 +78,34 @@ final class StoreKeys {
         return drafts;
     }
 
+    private static List<Draft> kubernetes() {
+        List<Draft> drafts = new ArrayList<>(List.of(
+                text("namespace", "of the pods and of the cluster's objects"),
+                key(Kind.MAP, "labels", "labels that all of them have"),
+                text("scope_label", "name of the label that holds the scope"),
+                text("role_label", "name of the label that holds a pod's role"),
+                text("leader_label_value", "its value on the leader"),
+                text("follower_label_value", "its value on a running replica"),
+                text("standby_leader_label_value", "its value on the leader of a standby cluster"),
+                text("tmp_role_label", "a second role label, always primary or replica, for changing the first one"),
+                key(Kind.MAP, "bootstrap_labels", "labels of a pod while it makes a cluster or copies one"),
+                flag("use_endpoints", "Endpoints instead of ConfigMaps; the leader then routes the Service itself"),
+                text("pod_ip", "the address that the leader writes there; without it, the one in the pod's status"),
+                key(Kind.LIST, "ports", "the ports beside it, named as in the Service; without it, 5432"),
+                text("cacert", "in a pod: certificates that may sign the API server's"),
+                flag("bypass_api_service", "talk to the API servers themselves, not to their Service"),
+                text("context", "outside a pod: the context in the kubeconfig, if not its current one")));
+        drafts.forEach(draft -> draft.below("kubernetes").env());
+        drafts.add(key(
+                        Kind.TEXTS,
+                        "kubernetes.retriable_http_codes",
+                        "answers that are tried again, beside 401, 403, 429 and 5xx")
+                .env("KUBERNETES_RETRIABLE_HTTP_CODES", "RETRIABLE_HTTP_CODES"));
+        drafts.add(text(
+                "kubernetes.kubeconfig", "a file to use instead of the pod's account, KUBECONFIG or ~/.kube/config"));
+        return drafts;
+    }
+
     private static List<Draft> zookeeper() {
         return List.of(
                 key(Kind.TEXTS, "zookeeper.hosts", "servers as host:port").env(),
@@ -109,28 +137,7 @@ final class StoreKeys {
         drafts.add(whole("exhibitor.port", 1, 65_535, "their port").env());
         drafts.add(whole("exhibitor.poll_interval", 1, Integer.MAX_VALUE, "seconds between two questions")
                 .or(300));
-        for (String name : List.of(
-                "namespace",
-                "context",
-                "scope_label",
-                "role_label",
-                "leader_label_value",
-                "follower_label_value",
-                "standby_leader_label_value",
-                "tmp_role_label",
-                "pod_ip",
-                "cacert")) {
-            drafts.add(text("kubernetes." + name, "as Patroni has it").env());
-        }
-        for (String name : List.of("labels", "bootstrap_labels")) {
-            drafts.add(key(Kind.MAP, "kubernetes." + name, "as Patroni has it").env());
-        }
-        for (String name : List.of("use_endpoints", "bypass_api_service")) {
-            drafts.add(flag("kubernetes." + name, "as Patroni has it").env());
-        }
-        drafts.add(key(Kind.LIST, "kubernetes.ports", "as Patroni has it").env());
-        drafts.add(key(Kind.TEXTS, "kubernetes.retriable_http_codes", "as Patroni has it")
-                .env("KUBERNETES_RETRIABLE_HTTP_CODES", "RETRIABLE_HTTP_CODES"));
+
         for (String name : List.of("self_addr", "bind_addr", "data_dir")) {
             drafts.add(text("raft." + name, "as Patroni has it").env());
         }

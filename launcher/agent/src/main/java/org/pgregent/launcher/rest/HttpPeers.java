@@ -94,6 +94,18 @@ public final class HttpPeers implements Peers {
         }
     }
 
+    /** Whether an agent of another name has the member's address now. A pod's record stays when its address goes to another pod. */
+    public boolean answersAsAnother(Peer peer) {
+        return request(peer.apiUrl(), PATIENCE)
+                .thenCompose(request -> send(way.client(), request, PATIENCE))
+                .thenApply(got -> Json.object(got.body())
+                        .filter(document -> !isOf(peer, document))
+                        .isPresent())
+                .orTimeout(PATIENCE.toMillis(), TimeUnit.MILLISECONDS)
+                .exceptionally(noAnswer -> false)
+                .join();
+    }
+
     private static boolean isAboutTls(Throwable failure) {
         return failure != null && (failure instanceof SSLException || isAboutTls(failure.getCause()));
     }

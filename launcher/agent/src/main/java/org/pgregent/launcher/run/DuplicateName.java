@@ -7,6 +7,7 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.port.Peers;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -70,7 +71,9 @@ final class DuplicateName {
         while (!cancelled.getAsBoolean()) {
             try {
                 Optional<MemberView> namesake = read().member(name);
-                Optional<String> taken = namesake.flatMap(MemberView::apiUrl).filter(peers::isThere);
+                Optional<String> taken = namesake.flatMap(MemberView::apiUrl)
+                        .filter(peers::isThere)
+                        .filter(url -> !peers.answersAsAnother(new Peers.Peer(name, url)));
                 if (taken.isPresent()) {
                     LOG.atError()
                             .addMarker(CRITICAL)

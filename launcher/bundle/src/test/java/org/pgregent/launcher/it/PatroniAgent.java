@@ -27,6 +27,8 @@ final class PatroniAgent implements AutoCloseable {
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(node.log().toFile()));
         builder.environment().put("PYTHONPATH", readable(harness).toString());
+        builder.environment()
+                .putAll(KubernetesStore.environment(harness.cluster().configuration(node)));
         return new PatroniAgent(node, builder.start());
     }
 

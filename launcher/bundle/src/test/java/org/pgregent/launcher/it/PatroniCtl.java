@@ -25,6 +25,7 @@ final class PatroniCtl {
 
     private final Path folder;
     private final Path config;
+    private final Map<String, String> environment;
 
     PatroniCtl(Path folder, String scope, ExternalStore store) throws IOException {
         assertThat(UNPACKED.resolve("patroni/ctl.py"))
@@ -35,6 +36,7 @@ final class PatroniCtl {
         Map<String, Object> settings = new LinkedHashMap<>();
         settings.put("scope", scope);
         settings.put(store.section(), store.settings());
+        this.environment = KubernetesStore.environment(settings);
         Files.writeString(config, new ObjectMapper().writeValueAsString(settings));
     }
 
@@ -52,6 +54,7 @@ final class PatroniCtl {
         ProcessBuilder builder = new ProcessBuilder(command).redirectError(complaints.toFile());
         builder.environment().put("PYTHONPATH", UNPACKED.toString());
         builder.environment().put("LC_ALL", "C.UTF-8");
+        builder.environment().putAll(environment);
         Process process = builder.start();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertThat(process.waitFor(ClusterHarness.PATIENCE.toSeconds(), TimeUnit.SECONDS))

@@ -41,7 +41,7 @@ import org.pgregent.launcher.demo.Waits;
 @Timeout(900)
 abstract class StoreClusterContract {
 
-    private static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 3);
+    static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 3);
     private static final String SYSTEM_ID = "SELECT system_identifier FROM pg_control_system()";
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final ObjectMapper SORTED =
@@ -52,7 +52,7 @@ abstract class StoreClusterContract {
 
     abstract ExternalStore open(Path folder) throws Exception;
 
-    private ClusterHarness cluster(ExternalStore store) throws Exception {
+    ClusterHarness cluster(ExternalStore store) throws Exception {
         // The same settings as in the captured cluster, so that the output of show-config must be equal.
         return ClusterHarness.create(store.section() + "-life", 3, TIMERS)
                 .withStore(store.section(), store.settings())

@@ -1,0 +1,76 @@
+package org.pgregent.dcs.kubernetes;
+
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.dcs.spi.DcsException;
+
+/**
+ * The contract kit uses any keys and bytes, and Patroni's layout has no place for those. Here the kit's main key {@code a} is stored
+ * as the leader key is, and all others share a second object, as {@code config} and {@code history} do.
+ */
+record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
+
+    @Override
+    public ObjectName.Resource resource() {
+        return settings.useEndpoints() ? ObjectName.Resource.ENDPOINTS : ObjectName.Resource.CONFIGMAPS;
+    }
+
+    @Override
+    public String folderOf(String key) {
+        return "/contract/" + id(key);
+    }
+
+    @Override
+    public Map<String, String> labels(String folder) {
+        return Map.of("test", id(folder));
+    }
+
+    @Override
+    public Place place(String key) {
+        String name = key.substring(folderOf(key).length() + 1);
+        if (name.equals("a")) {
+            return new LockPlace(key, new ObjectName(resource(), id(key)), settings, pod, Duration.ofSeconds(30)) {
+                @Override
+                Optional<byte[]> read(Map<String, String> annotations) {
+                    return super.read(annotations).map(Base64.getDecoder()::decode);
+                }
+
+                @Override
+                void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
+                    super.write(edit, Base64.getEncoder().encode(value), ttl);
+                }
+            };
+        }
+        return new Place(key, new ObjectName(resource(), id(key) + "-config"), "k" + name.replace('/', '_') + "k") {
+            @Override
+            Optional<byte[]> read(Map<String, String> annotations) {
+                return super.read(annotations).map(Base64.getDecoder()::decode);
+            }
+
+            @Override
+            void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
+                super.write(edit, Base64.getEncoder().encode(value), ttl);
+            }
+        };
+    }
+
+    @Override
+    public List<Place> places(String folder, ApiObject object) {
+        Stream<String> stored = object.annotations().keySet().stream()
+                .filter(name -> name.startsWith("k"))
+                .map(name -> name.substring(1, name.length() - 1).replace('_', '/'));
+        return Stream.concat(Stream.of("a"), stored)
+                .map(name -> place(folderOf(folder) + "/" + name))
+                .filter(place ->
+                        place.object().equals(object.name()) && place.key().startsWith(folder + "/"))
+                .toList();
+    }
+
+    private static String id(String path) {
+        return path.split("/")[2];
+    }
+}

@@ -1,0 +1,117 @@
+package org.pgregent.dcs.kubernetes;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.testkit.DcsContract;
+import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.TcpProxy;
+
+/** The contract kit on Endpoints of a real API server. */
+class KubernetesContractIT extends DcsContract {
+
+    @TempDir
+    static Path folder;
+
+    boolean useEndpoints() {
+        return true;
+    }
+
+    @Override
+    protected DcsFixture openFixture() throws Exception {
+        ApiServer server = ApiServer.start(folder);
+        TcpProxy proxy = new TcpProxy(server.port());
+        KubernetesSettings settings = KubernetesSettings.parse(Map.of(
+                "use_endpoints", useEndpoints(), "kubeconfig", server.kubeconfig("https://127.0.0.1:" + proxy.port())));
+        ApiAccess access = ApiAccess.find(settings, Map.of(), folder);
+        return new DcsFixture() {
+            private final Set<String> tests = new HashSet<>();
+
+            @Override
+            public Set<Ability> abilities() {
+                return Set.of(Ability.OUTAGE, Ability.FREEZE, Ability.RESTART, Ability.ATOMIC_READ, Ability.CUT_OFF);
+            }
+
+            @Override
+            public Duration ttl() {
+                return Duration.ofSeconds(2);
+            }
+
+            @Override
+            public int largestValueBytes() {
+                return 190_000;
+            }
+
+            @Override
+            public Duration recoveryTime() {
+                return Duration.ofSeconds(60);
+            }
+
+            /** Makes all pods of a test at once, because later the server may be frozen. */
+            @Override
+            public Dcs connect(String node) throws Exception {
+                String test = node.substring("n1-".length());
+                if (tests.add(test)) {
+                    for (int i = 1; i <= 3; i++) {
+                        server.addPod("n" + i + "-" + test, "10.1.0." + i, Map.of("test", test));
+                    }
+                }
+                OwnPod pod = new OwnPod(node, Optional.empty());
+                return new KubernetesDcs(
+                        new ApiClient(access, settings), new AnyKeyLayout(settings, pod), pod, Duration.ofSeconds(30));
+            }
+
+            @Override
+            public Dcs connectToCutOffServer(String node) throws Exception {
+                return connect(node);
+            }
+
+            @Override
+            public void cutOffFromQuorum() throws Exception {
+                server.etcd().freeze();
+            }
+
+            @Override
+            public void rejoinQuorum() throws Exception {
+                server.etcd().thaw();
+            }
+
+            @Override
+            public void outage() throws Exception {
+                proxy.drop();
+            }
+
+            @Override
+            public void recover() throws Exception {
+                proxy.pass();
+            }
+
+            @Override
+            public void freeze() throws Exception {
+                server.freeze();
+            }
+
+            @Override
+            public void thaw() throws Exception {
+                server.thaw();
+            }
+
+            @Override
+            public void restart() throws Exception {
+                server.restart();
+            }
+
+            @Override
+            public void close() throws IOException {
+                server.close();
+                proxy.close();
+            }
+        };
+    }
+}

@@ -1,0 +1,189 @@
+package org.pgregent.dcs.kubernetes;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsDeadline;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.testkit.TcpProxy;
+import org.pgregent.dcs.testkit.TestCertificates;
+
+/** The answers and faults that only an API server has, and the ways to log in. */
+abstract class KubernetesFaults extends TwoPods {
+
+    @ParameterizedTest
+    @ValueSource(ints = {401, 403, 409, 418, 429, 500, 503})
+    void aRenewalIsTriedAgain(int status) throws Exception {
+        Lease lease = lead(n1, name1);
+        String before = object(lock).annotations().get("renewTime");
+        front.answer("PATCH.*", status, "{}");
+
+        assertThat(n1.renew(lease, CALL)).isTrue();
+
+        assertThat(object(lock).annotations().get("renewTime")).isNotEqualTo(before);
+        List<FaultyFront.Call> tries = front.calls("PATCH.*");
+        assertThat(Duration.ofNanos(tries.get(1).nanos() - tries.get(0).nanos()))
+                .as("Retry-After")
+                .isGreaterThan(Duration.ofSeconds(status == 429 ? 1 : 0));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {403, 409, 429, 500})
+    void aRenewalThatKeepsFailingIsNotConfirmed(int status) throws Exception {
+        Lease lease = lead(n1, name1);
+        front.keepFailing("PATCH.*", status);
+
+        assertThatThrownBy(() -> n1.renew(lease, Duration.ofMillis(500)))
+                .isInstanceOfAny(DcsUnavailableException.class, DcsIndeterminateException.class);
+
+        front.heal();
+        assertThat(n1.renew(lease, CALL)).isTrue();
+    }
+
+    @Test
+    void aRenewalWhoseAnswerIsLostSucceeds() throws Exception {
+        Lease lease = lead(n1, name1);
+        front.loseAnswer("PATCH.*");
+        assertThat(n1.renew(lease, CALL)).isTrue();
+        assertThat(front.heal()).isFalse();
+    }
+
+    @Test
+    void aLockWhoseAnswerIsLostIsNoConflictAndIsRenewed() throws Exception {
+        Lease lease = n1.grant(LASTING, CALL);
+        front.loseAnswer("POST.*");
+        assertThatThrownBy(() -> n1.put(leader, bytes(name1), Expect.absent(), Optional.of(lease), CALL))
+                .isInstanceOf(DcsIndeterminateException.class);
+        String before = object(lock).annotations().get("renewTime");
+
+        assertThat(n1.renew(lease, CALL)).isTrue();
+
+        assertThat(object(lock).annotations().get("renewTime")).isNotEqualTo(before);
+        assertThat(read(n1, leader).orElseThrow().leaseId()).contains(lease.id());
+    }
+
+    @Test
+    void aLockThatArrivesAfterARenewalIsNotHeld() throws Exception {
+        Lease lease = n1.grant(LASTING, CALL);
+        front.answer("POST.*", 408, "{}");
+        assertThatThrownBy(() -> n1.put(leader, bytes(name1), Expect.absent(), Optional.of(lease), CALL))
+                .isInstanceOf(DcsIndeterminateException.class);
+        assertThat(n1.renew(lease, CALL)).isTrue();
+
+        front.deliver(front.calls("POST.*").get(0)).body().close();
+
+        assertThat(read(n1, leader).orElseThrow().leaseId().orElseThrow()).isNotEqualTo(lease.id());
+    }
+
+    @Test
+    void podsThatCannotBeWrittenDoNotCostTheLock() throws Exception {
+        Lease lease = lead(n1, name1);
+        publish(n1, lease, "primary", "running");
+        front.answer("PATCH.*pods.*", 400, "{}");
+        assertThat(n1.renew(lease, CALL)).isTrue();
+        assertThat(front.heal()).isFalse();
+    }
+
+    @Test
+    void silentConnectionsAreReplaced() throws Exception {
+        try (TcpProxy proxy = new TcpProxy(server.port())) {
+            Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + proxy.port())));
+            Lease lease = lead(dcs, name1);
+            dcs.watch(Set.of(leader, base + "/config"), hints::incrementAndGet);
+            awaitHint();
+            read(dcs, leader);
+
+            proxy.silenceOpenConnections();
+
+            assertThat(dcs.renew(lease, Duration.ofSeconds(20))).isTrue();
+            hints.set(0);
+            put(n2, "config", "{}", Expect.absent());
+            awaitHint();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {200, 410})
+    void aWatchThatIsTooOldListsAnew(int status) throws Exception {
+        lead(n2, name2);
+        front.answer(
+                ".*endpoints.*watch.*resourceVersion=[0-9]+",
+                status,
+                "{\"type\":\"ERROR\",\"object\":{\"code\":410}}\n");
+        n1.watch(Set.of(base + "/config"), hints::incrementAndGet);
+        ApiServer.await(
+                "a second watch from the start",
+                () -> front.calls(".*endpoints.*watch.*resourceVersion=").size() > 1);
+        hints.set(0);
+        put(n2, "config", "{}", Expect.absent());
+        awaitHint();
+    }
+
+    @Test
+    void theServersBehindTheServiceAreUsed() throws Exception {
+        front.answer(
+                ".*endpoints/kubernetes",
+                200,
+                new String(
+                        bytes("{'subsets':[{'addresses':[{'ip':'127.0.0.1'}],'ports':[{'port':" + server.port()
+                                + "}]}]}"),
+                        StandardCharsets.UTF_8));
+        Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig(front.url()), "bypass_api_service", true));
+        lead(n2, name2);
+        dcs.watch(Set.of(leader), hints::incrementAndGet);
+        ApiServer.await("a read that does not pass the Service", () -> {
+            front.calls.clear();
+            return read(dcs, leader).isPresent() && front.calls.isEmpty();
+        });
+    }
+
+    @Test
+    void theTokenOfAPodIsReadAgain() throws Exception {
+        Files.writeString(folder.resolve("token"), "expired");
+        KubernetesSettings settings = KubernetesSettings.parse(Map.of());
+        ApiClient api = new ApiClient(
+                ApiAccess.find(
+                        settings,
+                        Map.of("KUBERNETES_SERVICE_HOST", "127.0.0.1", "KUBERNETES_SERVICE_PORT", "" + server.port()),
+                        folder),
+                settings);
+        ObjectName pod = new ObjectName(ObjectName.Resource.PODS, name1);
+        assertThatThrownBy(() -> api.get(pod, DcsDeadline.in(SHORT)))
+                .isInstanceOf(DcsUnavailableException.class)
+                .hasMessageNotContaining("expired");
+
+        Files.writeString(folder.resolve("token"), ApiServer.AGENT_TOKEN + "\n");
+
+        assertThat(api.get(pod, DcsDeadline.in(CALL)).exists()).isTrue();
+    }
+
+    @Test
+    void aCertificateWithinTheKubeconfigLogsIn() throws Exception {
+        TestCertificates.Issued agent = server.certificates().issue("agent");
+        String login = "client-certificate-data: %s, client-key-data: %s"
+                .formatted(ApiServer.base64(agent.certificate()), ApiServer.base64(agent.key()));
+        lead(
+                connect(name1, Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + server.port(), login))),
+                name1);
+    }
+
+    @Test
+    void aServerWithAnotherNameIsNotTrusted() throws Exception {
+        Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig("https://localhost:" + server.port())));
+        assertThatThrownBy(() -> read(dcs, leader)).hasMessageContaining("SSLHandshakeException");
+    }
+}

@@ -1,0 +1,219 @@
+package org.pgregent.dcs.kubernetes;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.Version;
+import org.pgregent.dcs.spi.WriteResult;
+
+/** Patroni's layout, and what Patroni, kubectl and the kubelet do to it. Shares its API server with {@link KubernetesFaults}. */
+class KubernetesLayoutIT extends KubernetesFaults {
+
+    @Test
+    void theLockRoutesTheService() throws Exception {
+        Lease lease = lead(n1, name1);
+        ApiObject first = object(lock);
+        assertThat(first.annotations())
+                .containsEntry("transitions", "0")
+                .containsEntry("ttl", "3600")
+                .doesNotContainKey(PatroniLayout.SPARED);
+        assertThat(first.json().path("subsets").toString()).contains("10.1.0.1", "node1", name1, "5432");
+        publish(n1, lease, "primary", "running");
+        n1.renew(lease, CALL);
+        n1.renew(lease, CALL);
+        assertThat(server.get(lock).path("subsets")).isEqualTo(first.json().path("subsets"));
+
+        n1.delete(leader, Expect.heldBy(lease), CALL);
+        assertThat(server.get(lock).has("subsets")).isFalse();
+
+        lead(
+                connect(name2, Map.of("pod_ip", "10.9.9.9", "ports", List.of(Map.of("name", "sql", "port", 6432)))),
+                name2);
+        assertThat(object(lock).annotations()).containsEntry("transitions", "1");
+        assertThat(server.get(lock).path("subsets").toString())
+                .contains("10.9.9.9", "sql", "6432")
+                .doesNotContain(name1);
+    }
+
+    @Test
+    void patronisLockLastsItsTtlFromTheFirstLookAndWakesAtItsEnd() throws Exception {
+        create("", "'leader':'other','ttl':'2','renewTime':'2001-01-01T00:00:00+00:00'");
+        long began = System.nanoTime();
+        n2.watch(Set.of(leader), hints::incrementAndGet);
+        do {
+            awaitHint();
+        } while (read(n2, leader).isPresent());
+        assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(SHORT);
+
+        annotate(lock, "'ttl':'3600','renewTime':'2000-01-01T00:00:00+00:00'");
+        assertThat(put(n2, "leader", name2, Expect.absent()))
+                .as("a renewal that n2 has not seen")
+                .isInstanceOf(WriteResult.Conflict.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"'note':'x'", "'renewTime':'now'", "'pgregent.org/leader':null"})
+    void aLockThatAnOperatorTouchedIsRenewed(String annotation) throws Exception {
+        Lease lease = lead(n1, name1);
+        annotate(lock, annotation);
+        assertThat(n1.renew(lease, CALL)).isTrue();
+        assertThat(read(n1, leader).orElseThrow().leaseId()).contains(lease.id());
+    }
+
+    @Test
+    void aLockThatPatroniTookEndsTheLease() throws Exception {
+        Lease lease = lead(n1, name1);
+        annotate(lock, "'leader':'other'");
+        assertThat(n1.renew(lease, CALL)).isFalse();
+        assertThat(read(n1, leader).orElseThrow().text()).isEqualTo("other");
+    }
+
+    @Test
+    void aDeletedLockIsNotRenewedAndTheMemberKeepsItsLease() throws Exception {
+        Lease lease = lead(n1, name1);
+        publish(n1, lease, "primary", "running");
+        server.call("DELETE", lock, "");
+        assertThatThrownBy(() -> n1.renew(lease, CALL)).hasMessageContaining("was deleted");
+        assertThat(read(n2, leader)).isEmpty();
+        assertThat(read(n2, member1).orElseThrow().leaseId()).contains(lease.id());
+    }
+
+    @Test
+    void onlyTheDeathOfTheHoldersContainerEndsTheLockAtOnce() throws Exception {
+        publish(n1, lead(n1, name1), "primary", "running");
+        String mark = Files.readString(terminationLog(name1)).strip();
+        terminate("pgregent container " + Stamp.random(), 137);
+        assertThat(read(n2, leader)).as("a former container").isPresent();
+        terminate("", 137);
+        assertThat(read(n2, leader)).as("the kubelet has lost track of it").isPresent();
+        terminate(mark, 0);
+        assertThat(read(n2, leader)).as("the agent left its lock on purpose").isPresent();
+        n2.watch(Set.of(leader), hints::incrementAndGet);
+        awaitHint();
+
+        terminate(mark, 137);
+
+        awaitHint();
+        assertThat(read(n2, member1).orElseThrow().leaseId()).isEmpty();
+        lead(n2, name2);
+    }
+
+    private void terminate(String message, int code) throws Exception {
+        server.call(
+                "PATCH",
+                "pods/" + name1 + "/status",
+                "{'status':{'containerStatuses':[{'name':'postgres','lastState':{'terminated':{'exitCode':%d,'message':'%s'}}}]}}"
+                        .formatted(code, message));
+    }
+
+    @Test
+    void aPodDeletedByForceKeepsItsLockAndDoesNotSpeakForTheNewPod() throws Exception {
+        Lease lease = lead(n1, name1);
+        publish(n1, lease, "primary", "running");
+        server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
+        assertThat(read(n2, leader)).isPresent();
+        server.addPod(name1, "10.1.0.9", labels);
+
+        assertThatThrownBy(() -> publish(n1, lease, "primary", "stopping"))
+                .hasMessageContaining("a new pod has its name");
+        assertThat(object("pods/" + name1).labels()).isEqualTo(labels);
+        assertThat(n1.delete(leader, Expect.heldBy(lease), CALL).written()).isTrue();
+        assertThatThrownBy(() -> lead(n1, name1)).hasMessageContaining("a new pod has its name");
+    }
+
+    @Test
+    void anAgentThatTheOthersCannotSeeIsToldWhy() {
+        assertThatThrownBy(() -> lead(connect("absent", Map.of()), "absent"))
+                .hasMessageContaining("there is no pod 'absent'");
+        assertThatThrownBy(() -> lead(connect(name1, Map.of("scope_label", "version")), name1))
+                .hasMessageContaining("give it {app=db, version=" + scope);
+    }
+
+    @Test
+    void labelsFollowRoleAndLock() throws Exception {
+        Dcs dcs = connect(
+                name1,
+                Map.of(
+                        "role_label",
+                        "r",
+                        "tmp_role_label",
+                        "t",
+                        "leader_label_value",
+                        "master",
+                        "follower_label_value",
+                        "standby",
+                        "standby_leader_label_value",
+                        "head",
+                        "bootstrap_labels",
+                        Map.of("b", "1")));
+        assertThat(labelsAs(dcs, "uninitialized", "creating replica")).isEqualTo(Map.of("b", "1"));
+        assertThat(labelsAs(dcs, "replica", "starting")).isEmpty();
+        assertThat(labelsAs(dcs, "replica", "running")).isEqualTo(Map.of("r", "standby", "t", "replica"));
+        assertThat(labelsAs(dcs, "primary", "running")).as("without the lock").isEmpty();
+        lead(dcs, name1);
+        assertThat(labelsAs(dcs, "primary", "running")).isEqualTo(Map.of("r", "master", "t", "primary"));
+        assertThat(labelsAs(dcs, "standby_leader", "running")).isEqualTo(Map.of("r", "head", "t", "primary"));
+        assertThat(labelsAs(dcs, "demoted", "stopped")).isEmpty();
+    }
+
+    private Map<String, String> labelsAs(Dcs dcs, String role, String state) throws Exception {
+        publish(dcs, dcs.grant(LASTING, CALL), role, state);
+        Map<String, String> found = object("pods/" + name1).labels();
+        found.keySet().removeAll(labels.keySet());
+        return found;
+    }
+
+    @Test
+    void aPrimaryShowsItsRenewalsAndAnIdleReplicaWritesNothing() throws Exception {
+        Lease lease = n1.grant(LASTING, CALL);
+        for (String role : List.of("replica", "primary")) {
+            publish(n1, lease, role, "running");
+            front.calls.clear();
+            assertThat(n1.renew(lease, CALL)).isTrue();
+            assertThat(front.calls)
+                    .extracting(FaultyFront.Call::method)
+                    .containsExactly(role.equals("replica") ? "GET" : "PATCH");
+        }
+    }
+
+    @Test
+    void aVersionFollowsItsOwnKeyAlsoIfPatroniWritesIt() throws Exception {
+        Version config = ((WriteResult.Written) put(n1, "config", "{}", Expect.absent())).version();
+        annotate(lock + "-config", "'history':'[]'");
+        assertThat(read(n1, base + "/config").orElseThrow().version()).isEqualTo(config);
+        annotate(lock + "-config", "'config':'{ }'");
+        assertThat(put(n1, "config", "{}", Expect.at(config)).written()).isFalse();
+
+        Version sync = ((WriteResult.Written)
+                        put(n1, "sync", "{'leader':'1','quorum':0,'sync_standby':null}", Expect.absent()))
+                .version();
+        annotate(lock + "-sync", "'sync_standby':'2'");
+        assertThat(read(n1, base + "/sync").orElseThrow().value())
+                .isEqualTo(bytes("{'leader':'1','quorum':0,'sync_standby':'2'}"));
+        annotate(lock + "-sync", "'sync_standby':null");
+        assertThat(put(n1, "sync", "{}", Expect.at(sync)).written())
+                .as("changed and changed back")
+                .isFalse();
+    }
+
+    @Test
+    void endpointsThatPatroniMadeAreSpared() throws Exception {
+        create("", "'optime':'1'");
+        create("-sync", "'leader':'other'");
+        n1.watch(Set.of(leader), hints::incrementAndGet);
+        ApiServer.await(
+                "the annotation", () -> object(lock + "-sync").annotations().containsKey(PatroniLayout.SPARED));
+        assertThat(object(lock).annotations()).containsOnlyKeys("optime");
+    }
+}
