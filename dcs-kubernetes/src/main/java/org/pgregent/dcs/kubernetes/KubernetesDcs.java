@@ -31,7 +31,7 @@ final class KubernetesDcs implements Dcs {
     private final Expiry expiry = new Expiry();
     private final ObjectStore objects;
     private final Leases leases;
-    private final Set<FolderWatch> watches = ConcurrentHashMap.newKeySet();
+    private final Set<ObjectWatch> watches = ConcurrentHashMap.newKeySet();
 
     KubernetesDcs(ApiClient api, Layout layout, OwnPod pod, Duration ttl) {
         this.api = api;
@@ -145,10 +145,10 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
-        List<FolderWatch> made = keys.stream()
+        List<ObjectWatch> made = keys.stream()
                 .map(layout::folderOf)
                 .distinct()
-                .map(folder -> new FolderWatch(api, layout, expiry, folder, keys, hint))
+                .map(folder -> new ObjectWatch(api, layout, expiry, folder, keys, hint))
                 .toList();
         watches.addAll(made);
         made.forEach(watch -> watch.start(ttl));
@@ -160,7 +160,7 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public void close() {
-        watches.forEach(FolderWatch::close);
+        watches.forEach(ObjectWatch::close);
         api.close();
     }
 }

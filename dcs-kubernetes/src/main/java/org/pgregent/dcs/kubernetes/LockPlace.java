@@ -2,6 +2,7 @@ package org.pgregent.dcs.kubernetes;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
@@ -17,6 +18,12 @@ import org.pgregent.dcs.spi.DcsException;
 class LockPlace extends Place {
 
     static final String HOLDER = "leader";
+
+    /**
+     * The renewTime and the holder once more. If a person removes the annotation {@code leader}, the lock still lasts for its ttl,
+     * because the holder's PostgreSQL may write until then.
+     */
+    private static final String COPY = "pgregent.org/holder";
 
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
                     "yyyy-MM-dd'T'HH:mm:ss.SSSSSSxxx", Locale.ROOT)
@@ -40,7 +47,11 @@ class LockPlace extends Place {
 
     @Override
     Optional<byte[]> read(Map<String, String> annotations) {
-        return super.read(annotations).filter(name -> name.length > 0);
+        String renewal = annotations.get("renewTime") + " ";
+        return super.read(annotations).filter(name -> name.length > 0).or(() -> Optional.ofNullable(
+                        annotations.get(COPY))
+                .filter(copy -> copy.startsWith(renewal))
+                .map(copy -> copy.substring(renewal.length()).getBytes(StandardCharsets.UTF_8)));
     }
 
     @Override
@@ -64,6 +75,7 @@ class LockPlace extends Place {
                     Long.toString(number(annotations, "transitions").orElse(-1L) + 1));
         }
         annotations.put("renewTime", now);
+        annotations.put(COPY, now + " " + annotations.get(HOLDER));
         annotations.put("ttl", Long.toString(ttl.orElse(usualTtl).toSeconds()));
         if (settings.useEndpoints()) {
             route(edit);
@@ -73,6 +85,7 @@ class LockPlace extends Place {
     @Override
     void delete(Edit edit) {
         super.delete(edit);
+        edit.annotations().remove(COPY);
         if (settings.useEndpoints()) {
             edit.fields().putNull("subsets");
         }

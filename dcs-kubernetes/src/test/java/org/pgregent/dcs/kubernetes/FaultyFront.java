@@ -83,10 +83,10 @@ final class FaultyFront implements AutoCloseable {
                     System.nanoTime());
             calls.add(call);
             Fault fault = faults.stream()
-                    .filter(each -> call.toString().matches(each.pattern()) && faults.remove(each))
+                    .filter(each -> call.toString().matches(each.pattern()))
                     .findFirst()
                     .orElse(null);
-            if (fault == null) {
+            if (fault == null || !faults.remove(fault)) {
                 pass(deliver(call), exchange);
                 return;
             }

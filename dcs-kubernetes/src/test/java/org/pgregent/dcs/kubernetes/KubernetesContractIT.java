@@ -45,7 +45,7 @@ class KubernetesContractIT extends DcsContract {
 
             @Override
             public int largestValueBytes() {
-                return 190_000;
+                return 90_000;
             }
 
             @Override

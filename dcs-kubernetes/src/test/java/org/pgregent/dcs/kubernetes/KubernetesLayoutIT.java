@@ -63,7 +63,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"'note':'x'", "'renewTime':'now'", "'pgregent.org/leader':null"})
+    @ValueSource(strings = {"'note':'x'", "'leader':null", "'renewTime':'now'", "'pgregent.org/leader':null"})
     void aLockThatAnOperatorTouchedIsRenewed(String annotation) throws Exception {
         Lease lease = lead(n1, name1);
         annotate(lock, annotation);
@@ -74,9 +74,11 @@ class KubernetesLayoutIT extends KubernetesFaults {
     @Test
     void aLockThatPatroniTookEndsTheLease() throws Exception {
         Lease lease = lead(n1, name1);
-        annotate(lock, "'leader':'other'");
+        annotate(lock, "'leader':'other','renewTime':'later'");
         assertThat(n1.renew(lease, CALL)).isFalse();
         assertThat(read(n1, leader).orElseThrow().text()).isEqualTo("other");
+        annotate(lock, "'leader':null");
+        assertThat(read(n2, leader)).as("released by Patroni").isEmpty();
     }
 
     @Test

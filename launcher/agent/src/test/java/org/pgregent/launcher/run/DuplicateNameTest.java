@@ -1,6 +1,7 @@
 package org.pgregent.launcher.run;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.sun.net.httpserver.HttpServer;
@@ -62,6 +63,15 @@ class DuplicateNameTest {
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContainingAll("name 'n1'", url, "give this node another name");
             assertThat(log.lines()).contains("Can't start; there is already a node named 'n1' running");
+
+            other.createContext("/patroni", exchange -> {
+                exchange.sendResponseHeaders(200, 0);
+                exchange.getResponseBody().write("{\"patroni\":{\"name\":\"n2\"}}".getBytes(StandardCharsets.UTF_8));
+                exchange.close();
+            });
+            assertThatCode(() -> start(dcs, new Waker()).check(() -> false))
+                    .as("n2 has the former address of n1")
+                    .doesNotThrowAnyException();
         } finally {
             other.stop(0);
         }

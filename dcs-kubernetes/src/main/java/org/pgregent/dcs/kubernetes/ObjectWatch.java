@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Future;
@@ -21,9 +22,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Watches the objects and pods of one folder. Hints when a key changes, its lease runs out, or a container dies; not at a renewal. */
-final class FolderWatch implements Watch {
+final class ObjectWatch implements Watch {
 
-    private static final Logger LOG = LoggerFactory.getLogger(FolderWatch.class);
+    private static final Logger LOG = LoggerFactory.getLogger(ObjectWatch.class);
     private static final Duration CALL = Duration.ofSeconds(5);
 
     private final ApiClient api;
@@ -45,7 +46,7 @@ final class FolderWatch implements Watch {
             },
             new ThreadPoolExecutor.DiscardPolicy());
 
-    FolderWatch(ApiClient api, Layout layout, Expiry expiry, String folder, Set<String> keys, Runnable hint) {
+    ObjectWatch(ApiClient api, Layout layout, Expiry expiry, String folder, Set<String> keys, Runnable hint) {
         this.api = api;
         this.layout = layout;
         this.expiry = expiry;
@@ -78,7 +79,7 @@ final class FolderWatch implements Watch {
                 api.watch(
                         resource,
                         layout.labels(folder),
-                        from.get(),
+                        Objects.requireNonNull(from.get()),
                         seconds,
                         event -> from.set(heard(resource, event)));
             } catch (DcsException e) {
