@@ -3,6 +3,7 @@ package org.pgregent.core.sim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Optional;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.sim.Branch.Point;
@@ -11,6 +12,39 @@ import org.pgregent.core.sim.Branch.Point;
 class OutageTest {
 
     private static final long SECOND = 1_000_000_000L;
+
+    /**
+     * One pass sees that PostgreSQL is down while the task that stops it still runs. The next pass disarms the guard, and must not
+     * wait a retry_timeout for the silent store first.
+     */
+    @Test
+    void theGuardIsDisarmedBeforeTheWatchdogResetsTheMachine() {
+        Mutant slowStop = Mutant.ports(
+                "slow-stop",
+                "",
+                "a stop returns late",
+                (node, ports) -> Wrappers.changing(ports, "stop", (real, args, call) -> {
+                    Object result = call.call();
+                    node.cluster().scheduler().current().sleep(2 * SECOND);
+                    return result;
+                }));
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, slowStop, true);
+        try {
+            cluster.nodes().forEach(node -> node.guard().watchdog.present = true);
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode leader = cluster.primary().orElseThrow();
+
+            cluster.nodes().forEach(node -> cluster.network()
+                    .cut(node.index(), cluster.network().store(), 200 * SECOND));
+            cluster.scheduler().runUntil(150 * SECOND);
+
+            assertThat(cluster.primary()).isEmpty();
+            assertThat(leader.guard().watchdog.resets).as("resets").isZero();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
 
     /**
      * The first node that reaches the store again sees no other members. It must not lead before it has asked the node with more
