@@ -184,6 +184,13 @@ class PgPostgresIT {
                 .isEqualTo(Integer.toString(a.config.network().port()));
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.NONE);
+        a.postgres.follow(PostgresSettings.NONE, Optional.empty(), LONG);
+        await(
+                "the history of a replica that does not stream",
+                () -> !a.view().history().isEmpty());
+        assertThat(a.view().history()).isEqualTo(b.view().history());
+        a.postgres.follow(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
+        await("streaming once more", () -> a.view().isStreaming());
     }
 
     private static PostgresSettings with(String key, Object value) {

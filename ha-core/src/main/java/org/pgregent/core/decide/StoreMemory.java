@@ -1,9 +1,11 @@
 package org.pgregent.core.decide;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Versioned;
@@ -20,6 +22,7 @@ import org.pgregent.core.model.Versioned;
  * @param lastLeader which node had the leader key when it was last seen
  * @param ledWithoutStatus a node has led since the store has no status key, so no lease from before the loss of its data is left
  * @param idleClaim an empty initialize key, while no member says that it makes a cluster
+ * @param seenWithData another member that had data while there was no initialize key
  */
 public record StoreMemory(
         long seenNanos,
@@ -30,7 +33,8 @@ public record StoreMemory(
         Optional<Long> leaderlessSince,
         Optional<NodeName> lastLeader,
         boolean ledWithoutStatus,
-        Optional<IdleClaim> idleClaim)
+        Optional<IdleClaim> idleClaim,
+        Optional<NodeName> seenWithData)
         implements Memory.Part {
 
     /** An empty initialize key. */
@@ -46,6 +50,7 @@ public record StoreMemory(
                 Optional.empty(),
                 Optional.empty(),
                 false,
+                Optional.empty(),
                 Optional.empty());
     }
 
@@ -63,7 +68,8 @@ public record StoreMemory(
                     Optional.empty(),
                     lastLeader,
                     ledWithoutStatus,
-                    idleClaim);
+                    idleClaim,
+                    seenWithData);
         }
         long now = s.now().monotonicNanos();
         Optional<String> registered = cluster.initialize()
@@ -84,7 +90,19 @@ public record StoreMemory(
                 cluster.status().isEmpty()
                         && !cluster.isBlank()
                         && (ledWithoutStatus && !lostData || cluster.leader().isPresent()),
-                idleClaim(s));
+                idleClaim(s),
+                seenWithData(s));
+    }
+
+    /** A member's data outlives its key. So the member is forgotten only when it says that it has no data any more. */
+    private Optional<NodeName> seenWithData(Situation s) {
+        List<MemberView> members = s.cluster().members();
+        return members.stream()
+                .filter(m -> s.cluster().initialize().isEmpty() && !m.name().equals(s.me()) && m.hasData())
+                .map(MemberView::name)
+                .findFirst()
+                .or(() -> seenWithData.filter(
+                        name -> members.stream().noneMatch(m -> m.name().equals(name) && !m.hasData())));
     }
 
     /**
@@ -123,6 +141,7 @@ public record StoreMemory(
                 Optional.of(nanos),
                 lastLeader,
                 ledWithoutStatus,
-                idleClaim);
+                idleClaim,
+                seenWithData);
     }
 }

@@ -22,7 +22,7 @@ import java.util.OptionalInt;
  * @param replicationState {@code streaming}, {@code in archive recovery}, or empty
  * @param replicas rows of pg_stat_replication
  * @param slots rows of pg_replication_slots
- * @param history the lines of the current timeline's history file, when primary and timeline above 1
+ * @param history the lines of the current timeline's history file, of a primary and of a replica that does not stream
  * @param pendingRestart parameters that wait for a restart: name to old and new value
  * @param configuration fingerprint of the settings last applied, empty if none were since this agent started
  * @param postmasterStart when the postmaster started, as PostgreSQL tells it

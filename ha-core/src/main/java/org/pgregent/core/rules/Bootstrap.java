@@ -165,6 +165,12 @@ final class Bootstrap {
             return s.waitBecause("waiting: %s has data of a cluster that the store does not know"
                     .formatted(withData.get().name()));
         }
+        if (s.memory().store().seenWithData().isPresent()) {
+            return s.waitBecause(
+                    "waiting: %s had data of a cluster that the store does not know, and is gone: start it."
+                                    .formatted(s.memory().store().seenWithData().get())
+                            + " Not making another cluster; start this agent again if that is wanted");
+        }
         Duration up = s.now().since(s.memory().startedNanos());
         if (s.node().membership().here().isPresent()
                 && up.compareTo(s.settings().ttl()) < 0) {

@@ -1,13 +1,18 @@
 package org.pgregent.core.rules;
 
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.HistoryEntry;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView.Divergence;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 
 /** Another node leads. */
@@ -73,6 +78,32 @@ final class Following {
                                 leader.get().name(),
                                 s.rival().get().timeline().map(Object::toString).orElse("unknown")),
                 s.memory().with(s.memory().recovery().comparing(s.rival())));
+    }
+
+    /**
+     * Why this replica cannot stream, if its timeline has the number of the leader's but began at another position. pg_rewind sees
+     * equal numbers and changes nothing. The replica goes on running, so that an operator can read the commits that only it has.
+     */
+    static Optional<String> twinTimeline(Situation s) {
+        List<HistoryLine> history = s.postgres().history();
+        Optional<Timeline> timeline = s.postgres().wal().timeline();
+        if (history.isEmpty()
+                || !timeline.equals(s.cluster().timeline())
+                || !timeline.equals(s.rival().flatMap(RecoveryMemory.Rival::timeline))) {
+            return Optional.empty();
+        }
+        Lsn mine = history.get(history.size() - 1).switchPoint();
+        return s.cluster().history().stream()
+                .flatMap(key -> key.value().stream())
+                .map(HistoryEntry::switchPoint)
+                .reduce((earlier, later) -> later)
+                .filter(leaders -> !leaders.equals(mine))
+                .map(leaders ->
+                        "cannot follow leader %s: two nodes both began timeline %s, this replica's at %s and the leader's at %s,"
+                                        .formatted(
+                                                s.rival().orElseThrow().leader(), timeline.orElseThrow(), mine, leaders)
+                                + " which pg_rewind cannot mend. The data folder is kept, because it may have commits that the leader lacks:"
+                                + " save them, then reinitialise this node");
     }
 
     /**

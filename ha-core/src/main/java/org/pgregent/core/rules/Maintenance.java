@@ -194,8 +194,9 @@ final class Maintenance {
             return s.paused() ? "continue to run as primary without lock" : "running as primary without the lock";
         }
         if (s.postgres().isReplica() && s.anotherLeads()) {
-            return "no action. I am (%s), a secondary, and following a leader (%s)"
-                    .formatted(me, s.cluster().leader().orElseThrow().name());
+            return Following.twinTimeline(s)
+                    .orElseGet(() -> "no action. I am (%s), a secondary, and following a leader (%s)"
+                            .formatted(me, s.cluster().leader().orElseThrow().name()));
         }
         return "no action. I am (%s)".formatted(me);
     }

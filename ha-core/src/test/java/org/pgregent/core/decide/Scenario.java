@@ -56,11 +56,12 @@ import org.pgregent.core.model.Versioned;
  * node … slots=n2 idle-slots feedback                 (inactive; with feedback: and with an xmin)
  * node … slots=a:logical,b:failover,c:synced          (the last two are of PostgreSQL 17)
  * settings slots ignore_slots=type:logical,name:a     (slots: perm, which is physical; slots=a:logical: others)
+ * node … tl=2 fork=70                                 (where it left timeline 1; by history=1 the cluster did at 50)
  * node replica short                                  (replay has paused: the primary has a higher max_connections)
  * node … started=-60s pending order=restart/role:replica
  * node … task=STOP/DONE since=20s                     (without a phase the task is running)
  * memory … unseen=25s away back=2s decided=100 onceMore
- * memory … ledBefore received=100 receivedFor=8s
+ * memory … withData=n2 ledBefore received=100 receivedFor=8s
  * memory … restarting=CHECKPOINT planned=+60s/role:replica
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80 handedOver=1s tookIt
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
@@ -411,7 +412,9 @@ final class Scenario {
                 node.has("streaming") ? Optional.of("streaming") : Optional.empty(),
                 primary ? streamingMembers() : List.of(),
                 slots(),
-                List.of(),
+                node.get("fork").stream()
+                        .map(at -> new PostgresView.HistoryLine(new Timeline(1), new Lsn(Long.parseLong(at)), ""))
+                        .toList(),
                 node.has("pending")
                         ? Map.of("max_connections", new PostgresView.PendingRestart("100", "200"))
                         : Map.of(),
@@ -568,7 +571,8 @@ final class Scenario {
                 ago("leaderless"),
                 memory.get("lastLeader").map(NodeName::new),
                 false,
-                ago("idleClaim").map(since -> new StoreMemory.IdleClaim("v-init", since)));
+                ago("idleClaim").map(since -> new StoreMemory.IdleClaim("v-init", since)),
+                memory.get("withData").map(NodeName::new));
     }
 
     private LeaderMemory leaderMemory() {

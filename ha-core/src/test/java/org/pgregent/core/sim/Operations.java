@@ -62,7 +62,7 @@ final class Operations {
         }
     }
 
-    private void place(SimNode node, NodeOrder order) {
+    void place(SimNode node, NodeOrder order) {
         cluster.trace().add("person", "asks " + node.name() + ": " + order);
         cluster.liveness().disturbed();
         if (order instanceof NodeOrder.Reinitialize) {

@@ -43,7 +43,7 @@ final class PgViews {
                 pg.streaming && answers ? Optional.of("streaming") : Optional.empty(),
                 answers ? replicas(pg) : List.of(),
                 answers ? slots(pg) : List.of(),
-                role.equals(Optional.of(Role.PRIMARY)) ? history(pg) : List.of(),
+                role.equals(Optional.of(Role.PRIMARY)) || role.isPresent() && !pg.streaming ? history(pg) : List.of(),
                 Map.of(),
                 configuration,
                 answers ? Optional.of(SimClock.EPOCH.plusNanos(pg.startedAt)) : Optional.empty(),

@@ -8,6 +8,7 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.pgregent.core.agent.Ports;
+import org.pgregent.core.model.NodeOrder;
 import org.pgregent.core.sim.PgServer.State;
 
 final class SimCluster {
@@ -234,6 +235,16 @@ final class SimCluster {
                 .map(p ->
                         (int) nodes.stream().filter(n -> n != p && isTwin(n, p)).count())
                 .orElse(0);
+    }
+
+    /** If all standbys are twins, synchronous mode has none to use. The operator reinitialises those whose log asks for it. */
+    void reinitializeTwins() {
+        primary()
+                .filter(primary ->
+                        twins() == nodes.size() - 1 && promise.missing(primary).isPresent())
+                .ifPresent(primary -> nodes.stream()
+                        .filter(node -> node != primary && node.says("both began timeline"))
+                        .forEach(node -> operations().place(node, new NodeOrder.Reinitialize(false, true))));
     }
 
     /** What the cluster lacks to be healthy; empty if nothing. */

@@ -129,7 +129,7 @@ public final class Observer {
                 row.flatMap(Observer::replicationState),
                 row.map(ProbeRow::replicas).orElse(List.of()),
                 row.map(ProbeRow::slots).orElse(List.of()),
-                row.map(this::history).orElse(List.of()),
+                row.map(seen -> history(seen, place.wal())).orElse(List.of()),
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
                 row.map(ProbeRow::started),
@@ -214,12 +214,12 @@ public final class Observer {
         return row.restoreCommand().isEmpty() ? Optional.empty() : Optional.of("in archive recovery");
     }
 
-    private List<HistoryLine> history(ProbeRow row) {
-        boolean hasHistory =
-                row.role() == Role.PRIMARY && row.wal().timeline().orElseThrow().number() > 1;
-        return hasHistory
-                ? Timelines.read(config.dataDir(), row.wal().timeline().get())
-                : List.of();
+    private List<HistoryLine> history(ProbeRow row, Wal wal) {
+        boolean streams = replicationState(row).equals(Optional.of("streaming"));
+        return wal.timeline()
+                .filter(timeline -> !streams && timeline.number() > 1)
+                .map(timeline -> Timelines.read(config.dataDir(), timeline))
+                .orElse(List.of());
     }
 
     /** The command line hides a changed file from the server: what is on it is compared here. */
