@@ -217,7 +217,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public boolean isCopied() {
-        return noted.isCopied();
+        return noted.isCopied() || NotedCluster.isBaseBackup(config.dataDir());
     }
 
     @Override

@@ -238,6 +238,10 @@ class PgPostgresIT {
             c.postgres.cloneFrom(with("basebackup", options), Optional.of(a.upstream()), LONG);
             assertThat(copied.resolve("PG_1_2")).as("of the try that broke").doesNotExist();
             assertThat(c.dataDir().resolve("backup_label")).content().contains("LABEL: our own\n");
+            assertThat(c.postgres.isCopied())
+                    .as("must not take over a leader key of its name")
+                    .isTrue();
+            assertThat(a.postgres.isCopied()).isFalse();
 
             try {
                 c.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), Duration.ZERO);

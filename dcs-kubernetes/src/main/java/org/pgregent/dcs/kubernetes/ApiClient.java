@@ -11,6 +11,7 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -69,6 +70,10 @@ final class ApiClient {
     private final AtomicInteger turn = new AtomicInteger();
     private volatile List<URI> servers;
     private volatile HttpClient client;
+
+    /** After a timeout, the new client's connections are taken to be sound for a while: another timeout means a slow server. */
+    private volatile DcsDeadline sound = DcsDeadline.in(Duration.ZERO);
+
     private volatile boolean bypassing;
     private volatile boolean closed;
 
@@ -255,7 +260,7 @@ final class ApiClient {
         for (long pause = SECOND / 20; ; pause = Math.min(2 * pause, SECOND)) {
             // If this connection has gone silent, half of the time is left for another one.
             long patience = Math.min(
-                    deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / 2));
+                    deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / (sound.isOver() ? 2 : 1)));
             try {
                 HttpResponse<String> response =
                         exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), patience);
@@ -301,7 +306,8 @@ final class ApiClient {
             throw DcsDeadline.interrupted(e, STORE);
         } catch (TimeoutException e) {
             // The client's idle connections are probably silent too, and only a new client has none.
-            if (turn.compareAndSet(used, used + 1)) {
+            if (turn.compareAndSet(used, used + 1) && sound.isOver()) {
+                sound = DcsDeadline.in(Duration.ofSeconds(15));
                 client = newClient();
             }
             throw new IOException("silent for " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", e);

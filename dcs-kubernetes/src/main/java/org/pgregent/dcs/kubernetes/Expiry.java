@@ -35,7 +35,11 @@ final class Expiry {
     }
 
     synchronized boolean isOver(String key, Stamp.Term term, long askedNanos) {
-        return askedNanos - end(key, term) >= 0 || deadContainers.contains(term.container());
+        return askedNanos - end(key, term) >= 0 || isDead(term);
+    }
+
+    synchronized boolean isDead(Stamp.Term term) {
+        return deadContainers.contains(term.origin().container());
     }
 
     private static <T> void trim(Set<T> oldestFirst) {

@@ -44,6 +44,7 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
+        long began = System.nanoTime();
         List<ApiObject> found = objects.list(prefix, DcsDeadline.in(timeout));
         found.forEach(expiry::noteDeaths);
         SortedMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
@@ -52,6 +53,7 @@ final class KubernetesDcs implements Dcs {
                 leases.entry(object, place).ifPresent(entry -> entries.put(place.key(), entry));
             }
         }
+        leases.wasRead(began);
         return new DcsSnapshot(entries);
     }
 
@@ -81,7 +83,8 @@ final class KubernetesDcs implements Dcs {
             throws DcsException {
         Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
         ObjectStore.Outcome outcome = objects.update(place, deadline, edit -> {
-            if (!isAsExpected(edit.before(), place, expect)) {
+            if (!isAsExpected(edit.before(), place, expect)
+                    || expect instanceof Expect.At && isOfANamesake(edit.before(), place)) {
                 return false;
             }
             objects.set(edit, place, value, stamp);
@@ -108,6 +111,13 @@ final class KubernetesDcs implements Dcs {
         }
         leases.moved(place, Optional.empty(), new byte[0]);
         return new WriteResult.Written(last.orElse(new Version("absent")));
+    }
+
+    private boolean isOfANamesake(ApiObject object, Place place) {
+        return StoredKey.in(object, place)
+                .flatMap(StoredKey::term)
+                .filter(term -> !pod.origin().mayTakeOver(term.origin()))
+                .isPresent();
     }
 
     private Optional<Version> version(ApiObject object, Place place) {

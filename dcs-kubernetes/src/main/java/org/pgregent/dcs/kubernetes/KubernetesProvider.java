@@ -30,8 +30,10 @@ public final class KubernetesProvider implements DcsProvider {
     public Dcs connect(DcsConfig config) throws DcsException {
         KubernetesSettings settings = KubernetesSettings.parse(config.settings());
         ApiAccess access = ApiAccess.find(settings, System.getenv(), ApiAccess.SERVICE_ACCOUNT);
-        OwnPod pod =
-                new OwnPod(config.nodeName(), access.inPod() ? Optional.of(OwnPod.TERMINATION_LOG) : Optional.empty());
+        OwnPod pod = new OwnPod(
+                config.nodeName(),
+                config.stateDir(),
+                access.inPod() ? Optional.of(OwnPod.TERMINATION_LOG) : Optional.empty());
         return new KubernetesDcs(
                 new ApiClient(access, settings), new PatroniLayout(settings, pod, config.ttl()), pod, config.ttl());
     }

@@ -15,6 +15,11 @@ interface Layout {
     /** All objects of the folder have them. */
     Map<String, String> labels(String folder);
 
+    /** The labels by which they are found. */
+    default Map<String, String> selector(String folder, ObjectName.Resource resource) {
+        return labels(folder);
+    }
+
     /** @throws DcsRefusedException if the layout has no such key */
     Place place(String key) throws DcsRefusedException;
 

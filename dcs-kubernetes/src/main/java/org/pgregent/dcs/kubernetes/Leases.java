@@ -1,7 +1,6 @@
 package org.pgregent.dcs.kubernetes;
 
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
@@ -34,6 +33,9 @@ final class Leases {
     private final Map<String, OwnLease> own = new ConcurrentHashMap<>();
     private final ReentrantLock lock = new ReentrantLock();
 
+    /** Own keys that a renewal found deleted, and when. No renewal counts until a read has shown that to the caller. */
+    private final Map<String, Long> unseenLosses = new ConcurrentHashMap<>();
+
     Leases(ObjectStore objects, OwnPod pod, Expiry expiry) {
         this.objects = objects;
         this.pod = pod;
@@ -64,13 +66,33 @@ final class Leases {
     Optional<DcsSnapshot.Entry> entry(ApiObject object, Place place) {
         return StoredKey.in(object, place).flatMap(key -> {
             Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.askedNanos()));
-            return key.term().isEmpty() || lease.isPresent() || place.outlivesLease()
+            return key.term().isEmpty() || lease.isPresent() || isSpared(key)
                     ? Optional.of(key.on(lease))
                     : Optional.empty();
         });
     }
 
+    /**
+     * If this process could not reach the server or write to its pod, the others probably could not either. Their keys in pods stay for one
+     * more ttl then, without a lease, so that a primary does not drop its healthy standbys.
+     */
+    private boolean isSpared(StoredKey key) {
+        return key.place().isInPod()
+                && key.term()
+                        .filter(term -> !expiry.isDead(term) && objects.hadTroubleWithin(term.ttl()))
+                        .isPresent();
+    }
+
+    void wasRead(long beganNanos) {
+        unseenLosses.values().removeIf(at -> beganNanos - at > 0);
+    }
+
     private Optional<String> leaseOf(StoredKey key, Stamp.Term term, long askedNanos) {
+        for (OwnLease lease : own.values()) {
+            if (!lease.isOver() && lease.wasTouched(key)) {
+                return Optional.of(lease.lease().id());
+            }
+        }
         String id = term.lease();
         if (id.startsWith(process)) {
             Optional<OwnLease> lease = living(id);
@@ -91,7 +113,7 @@ final class Leases {
                 process + count.incrementAndGet(),
                 Duration.ofSeconds(ttl.minusNanos(1).toSeconds() + 1),
                 Duration.ZERO);
-        own.put(lease.id(), new OwnLease(lease, pod.mark(), began));
+        own.put(lease.id(), new OwnLease(lease, pod.origin(), began));
         return lease;
     }
 
@@ -106,20 +128,23 @@ final class Leases {
         lease.beginRenewal();
         boolean confirmed = false;
         for (OwnLease.Held held : lease.keys()) {
-            if (!held.place().outlivesLease()) {
-                ObjectStore.Outcome outcome = writeAgain(lease, held, deadline);
-                confirmed |= outcome.after().isPresent();
-                if (outcome.after().isEmpty() && held.sure()) {
-                    return lost(lease, held.place(), outcome.before());
+            if (confirmed && held.place().isInPod()) {
+                writeAgainIfPossible(lease, held, deadline);
+                continue;
+            }
+            ObjectStore.Outcome outcome = writeAgain(lease, held, deadline);
+            confirmed |= outcome.after().isPresent();
+            if (outcome.after().isEmpty() && held.sure() && !held.place().isInPod()) {
+                if (StoredKey.in(outcome.before(), held.place()).isPresent()) {
+                    // Another process has the key, so it has judged this lease to be over.
+                    lease.end();
+                    return false;
                 }
+                unseenLosses.put(held.place().key(), System.nanoTime());
             }
         }
-        for (OwnLease.Held held : lease.keys()) {
-            if (held.place().outlivesLease() && (confirmed || held.place().showsRenewals(held.value()))) {
-                confirmed = confirmed
-                        ? writeAgainIfPossible(lease, held, deadline)
-                        : writeAgain(lease, held, deadline).after().isPresent();
-            }
+        if (!unseenLosses.isEmpty()) {
+            throw new DcsUnavailableException(String.join(", ", unseenLosses.keySet()) + " was deleted");
         }
         if (!confirmed) {
             pod.confirm(objects.get(pod.name(), deadline), Map.of());
@@ -128,33 +153,20 @@ final class Leases {
         return true;
     }
 
-    /** If another process has the key, it has judged the lease to be over. If the key was deleted, the caller should read first. */
-    private static boolean lost(OwnLease lease, Place place, ApiObject now) throws DcsUnavailableException {
-        if (StoredKey.in(now, place).isEmpty()) {
-            throw new DcsUnavailableException(place.key() + " was deleted from " + place.object());
-        }
-        lease.end();
-        return false;
-    }
-
     /** A broken admission webhook for pods must not cost the lock. */
-    private boolean writeAgainIfPossible(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) {
+    private void writeAgainIfPossible(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) {
         try {
             writeAgain(lease, held, DcsDeadline.in(Duration.ofNanos(deadline.leftNanos() / 4)));
         } catch (DcsException e) {
             LOG.warn("{} could not be renewed: {}", held.place().key(), e.getMessage());
         }
-        return true;
     }
 
     private ObjectStore.Outcome writeAgain(OwnLease lease, OwnLease.Held held, DcsDeadline deadline)
             throws DcsException {
         ObjectStore.Change renewal = edit -> {
-            // An unchanged value without a fitting stamp: an operator or kubectl has touched the annotations.
             Optional<StoredKey> key = StoredKey.in(edit.before(), held.place())
-                    .filter(now -> now.stamped()
-                            ? now.isOn(lease.lease())
-                            : held.sure() && Arrays.equals(now.value(), held.value()));
+                    .filter(now -> now.isOn(lease.lease()) || lease.wasTouched(now));
             if (key.isPresent()) {
                 objects.set(
                         edit,

@@ -1,13 +1,16 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsRefusedException;
 
 /** Reads objects, and changes them by compare-and-set. */
 final class ObjectStore {
@@ -28,6 +31,8 @@ final class ObjectStore {
     /** Saves the read before a write. */
     private final Map<ObjectName, ApiObject> last = new HashMap<>();
 
+    private volatile Optional<Long> troubleNanos = Optional.empty();
+
     ObjectStore(ApiClient api, Layout layout, OwnPod pod) {
         this.api = api;
         this.layout = layout;
@@ -35,8 +40,15 @@ final class ObjectStore {
     }
 
     List<ApiObject> list(String folder, DcsDeadline deadline) throws DcsException {
-        List<ApiObject> found = new ArrayList<>(api.list(layout.resource(), layout.labels(folder), deadline));
-        found.addAll(api.list(ObjectName.Resource.PODS, layout.labels(folder), deadline));
+        List<ApiObject> found = new ArrayList<>();
+        try {
+            for (ObjectName.Resource resource : List.of(layout.resource(), ObjectName.Resource.PODS)) {
+                found.addAll(api.list(resource, layout.selector(folder, resource), deadline));
+            }
+        } catch (DcsException e) {
+            troubleNanos = Optional.of(System.nanoTime());
+            throw e;
+        }
         found.forEach(this::remember);
         return found;
     }
@@ -51,14 +63,49 @@ final class ObjectStore {
             Edit edit = Edit.of(guess.isPresent() ? guess.get() : get(place.object(), deadline));
             if (change.apply(edit)) {
                 layout.complete(layout.folderOf(place.key()), edit);
-                Optional<ApiObject> after = api.write(edit, deadline).map(this::remember);
+                Optional<ApiObject> after = write(edit, deadline);
                 if (after.isPresent()) {
                     return new Outcome(edit.before(), after);
                 }
             } else if (guess.isEmpty()) {
+                restoreLabels(edit.before(), place, deadline);
                 return new Outcome(edit.before(), Optional.empty());
             }
             guess = Optional.empty();
+        }
+    }
+
+    /** Whether a read, or a write to this pod, has failed within that time. */
+    boolean hadTroubleWithin(Duration time) {
+        return troubleNanos
+                .filter(at -> System.nanoTime() - at < time.toNanos())
+                .isPresent();
+    }
+
+    private Optional<ApiObject> write(Edit edit, DcsDeadline deadline) throws DcsException {
+        try {
+            return api.write(edit, deadline).map(this::remember);
+        } catch (DcsException e) {
+            if (edit.before().name().equals(pod.name())) {
+                troubleNanos = Optional.of(System.nanoTime());
+                if (e instanceof DcsRefusedException) {
+                    // An admission webhook says no. The caller tries again at once, which must not flood the server.
+                    deadline.sleep(TimeUnit.MILLISECONDS.toNanos(500), "Kubernetes");
+                    throw pod.complaint(e.getMessage() + "; this node is not promoted until it can write to its pod");
+                }
+            }
+            throw e;
+        }
+    }
+
+    /** Without its labels an object is absent for reads, and every write that expects so would fail. */
+    private void restoreLabels(ApiObject object, Place place, DcsDeadline deadline) throws DcsException {
+        if (object.exists() && !place.isInPod()) {
+            Edit edit = Edit.of(object);
+            layout.complete(layout.folderOf(place.key()), edit);
+            if (!edit.labels().equals(object.labels())) {
+                write(edit, deadline);
+            }
         }
     }
 

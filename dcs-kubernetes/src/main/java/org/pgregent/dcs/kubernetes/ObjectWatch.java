@@ -78,7 +78,7 @@ final class ObjectWatch implements Watch {
                 }
                 api.watch(
                         resource,
-                        layout.labels(folder),
+                        layout.selector(folder, resource),
                         Objects.requireNonNull(from.get()),
                         seconds,
                         event -> from.set(heard(resource, event)));
@@ -117,8 +117,7 @@ final class ObjectWatch implements Watch {
         for (Place place : places) {
             Optional<StoredKey> key = StoredKey.in(object, place).filter(stored -> exists);
             Optional.ofNullable(alarms.remove(place.key())).ifPresent(alarm -> alarm.cancel(false));
-            key.filter(stored -> place.showsRenewals(stored.value()))
-                    .flatMap(StoredKey::term)
+            key.flatMap(StoredKey::term)
                     .ifPresent(term -> alarms.put(
                             place.key(),
                             threads.schedule(

@@ -1,5 +1,7 @@
 package org.pgregent.dcs.kubernetes;
 
+import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -12,16 +14,16 @@ final class OwnLease {
     record Held(Place place, byte[] value, boolean sure) {}
 
     private final Lease lease;
-    private final String container;
+    private final Stamp.Origin origin;
     private final Map<String, Held> keys = new TreeMap<>();
     private long tried;
     private long confirmed;
     private long sinceNanos;
     private boolean ended;
 
-    OwnLease(Lease lease, String container, long sinceNanos) {
+    OwnLease(Lease lease, Stamp.Origin origin, long sinceNanos) {
         this.lease = lease;
-        this.container = container;
+        this.origin = origin;
         this.sinceNanos = sinceNanos;
     }
 
@@ -38,7 +40,7 @@ final class OwnLease {
     }
 
     synchronized Stamp.Term term() {
-        return new Stamp.Term(lease.id(), lease.ttl(), tried, container);
+        return new Stamp.Term(lease.id(), lease.ttl(), tried, origin);
     }
 
     synchronized void beginRenewal() {
@@ -50,8 +52,11 @@ final class OwnLease {
         sinceNanos = beganNanos;
     }
 
+    /** Those in pods come last. */
     synchronized List<Held> keys() {
-        return List.copyOf(keys.values());
+        return keys.values().stream()
+                .sorted(Comparator.comparing(held -> held.place().isInPod()))
+                .toList();
     }
 
     synchronized void mayHold(Place place, byte[] value) {
@@ -60,6 +65,12 @@ final class OwnLease {
 
     synchronized void holds(Place place, byte[] value) {
         keys.put(place.key(), new Held(place, value, true));
+    }
+
+    /** Whether an operator or kubectl has touched the annotations of a key on this lease, and left its value. */
+    synchronized boolean wasTouched(StoredKey key) {
+        Held held = keys.get(key.place().key());
+        return !key.stamped() && held != null && held.sure() && Arrays.equals(held.value(), key.value());
     }
 
     synchronized void forget(Place place) {
@@ -72,7 +83,7 @@ final class OwnLease {
      */
     synchronized boolean covers(StoredKey key) {
         boolean covered = keys.containsKey(key.place().key())
-                && (key.place().outlivesLease() || key.term().orElseThrow().renewal() >= confirmed);
+                && (key.place().isInPod() || key.term().orElseThrow().renewal() >= confirmed);
         if (covered) {
             holds(key.place(), key.value());
         }

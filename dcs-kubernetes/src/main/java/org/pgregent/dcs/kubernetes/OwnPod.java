@@ -29,11 +29,13 @@ final class OwnPod {
     private final ObjectName name;
     private final Optional<Path> terminationLog;
     private volatile ApiObject known;
-    private volatile String mark = "";
+    private final Path stateDir;
+    private volatile Stamp.Origin origin = Stamp.Origin.UNKNOWN;
     private volatile String said = "";
 
     /** @param terminationLog empty if the agent runs outside of Kubernetes */
-    OwnPod(String name, Optional<Path> terminationLog) {
+    OwnPod(String name, Path stateDir, Optional<Path> terminationLog) {
+        this.stateDir = stateDir;
         this.name = new ObjectName(ObjectName.Resource.PODS, name);
         this.terminationLog = terminationLog;
         this.known = ApiObject.absent(this.name, 0);
@@ -48,9 +50,8 @@ final class OwnPod {
         return known;
     }
 
-    /** Empty if the end of this container cannot be seen, or does not prove that PostgreSQL has ended. */
-    String mark() {
-        return mark;
+    Stamp.Origin origin() {
+        return origin;
     }
 
     /** After a forced deletion this process may live on beside a new pod of its name, and must not speak for that one. */
@@ -71,19 +72,38 @@ final class OwnPod {
         // ended.
         boolean alone = !pod.json().at("/spec/shareProcessNamespace").asBoolean()
                 && !pod.json().at("/spec/hostPID").asBoolean();
-        if (!known.exists() && alone) {
-            mark = terminationLog.map(OwnPod::markIn).orElse("");
+        if (!known.exists()) {
+            origin = new Stamp.Origin(
+                    pod.uid(),
+                    volume(),
+                    terminationLog.filter(log -> alone).map(OwnPod::markIn).orElse(""));
         }
         known = pod;
     }
 
     /** Logged here, because the caller takes it for a passing fault. */
-    private DcsUnavailableException complaint(String message) {
+    DcsUnavailableException complaint(String message) {
         if (!message.equals(said)) {
             LOG.warn("{}", message);
         }
         said = message;
         return new DcsUnavailableException(message);
+    }
+
+    private String volume() {
+        Path file = stateDir.resolve("volume");
+        try {
+            if (!Files.exists(file) || Files.size(file) == 0) {
+                Files.writeString(file, Stamp.random());
+            }
+            return Files.readString(file);
+        } catch (IOException e) {
+            LOG.warn(
+                    "{} cannot be used ({}): a new pod on this volume will wait for the lease of this one",
+                    file,
+                    e.toString());
+            return Stamp.random();
+        }
     }
 
     private static String markIn(Path log) {

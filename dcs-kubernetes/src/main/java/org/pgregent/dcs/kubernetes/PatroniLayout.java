@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** Patroni's objects and annotations; docs/stores.md has the table. */
+/** Patroni's objects and annotations; this module's README has the table. */
 final class PatroniLayout implements Layout {
 
     /** A controller manager that starts deletes all Endpoints that have neither a Service nor this annotation. */
@@ -49,6 +49,14 @@ final class PatroniLayout implements Layout {
         Map<String, String> labels = new TreeMap<>(settings.labels().all());
         labels.put(settings.labels().scope(), scope(folder));
         return labels;
+    }
+
+    /** The other objects are known by their names, and must not seem absent after a label is added to the configuration. */
+    @Override
+    public Map<String, String> selector(String folder, ObjectName.Resource resource) {
+        return resource == ObjectName.Resource.PODS
+                ? labels(folder)
+                : Map.of(settings.labels().scope(), scope(folder));
     }
 
     @Override

@@ -60,13 +60,7 @@ class Place {
         return Optional.empty();
     }
 
-    /** Whether the key stays, without a lease, when its lease has run out. */
-    boolean outlivesLease() {
-        return false;
-    }
-
-    /** Whether others need to see that the lease of this value is renewed. */
-    boolean showsRenewals(byte[] value) {
-        return true;
+    final boolean isInPod() {
+        return object.resource() == ObjectName.Resource.PODS;
     }
 }

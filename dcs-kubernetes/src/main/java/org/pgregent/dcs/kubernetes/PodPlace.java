@@ -26,18 +26,6 @@ final class PodPlace extends Place {
         this.holdsLock = holdsLock;
     }
 
-    /** As in Patroni, a member is listed for as long as its pod exists. */
-    @Override
-    boolean outlivesLease() {
-        return true;
-    }
-
-    /** No node waits for the lease of a replica. So an idle replica does not write to its pod, which many controllers watch. */
-    @Override
-    boolean showsRenewals(byte[] value) {
-        return !field(value, "role").equals("replica");
-    }
-
     @Override
     void write(Edit edit, byte[] value, Optional<Duration> ttl) throws DcsException {
         delete(edit);

@@ -23,9 +23,24 @@ record Stamp(String version, Optional<Term> term) {
      * One renewal of a lease.
      *
      * @param renewal counts up
-     * @param container see {@link OwnPod#mark}
      */
-    record Term(String lease, Duration ttl, long renewal, String container) {}
+    record Term(String lease, Duration ttl, long renewal, Origin origin) {}
+
+    /**
+     * Where the holder of a lease runs.
+     *
+     * @param pod its uid
+     * @param volume a random name of the agent's state folder
+     * @param container see {@link OwnPod}; empty if the container's end cannot be seen, or does not end PostgreSQL
+     */
+    record Origin(String pod, String volume, String container) {
+        static final Origin UNKNOWN = new Origin("", "", "");
+
+        /** Only one agent at a time runs in a pod or on a state folder. Any other pod of the same name may still be running. */
+        boolean mayTakeOver(Origin former) {
+            return former.equals(UNKNOWN) || pod.equals(former.pod()) || volume.equals(former.volume());
+        }
+    }
 
     private static final SecureRandom RANDOM = new SecureRandom();
 
@@ -42,7 +57,10 @@ record Stamp(String version, Optional<Term> term) {
                 json.path("lease").asText(),
                 Duration.ofSeconds(json.path("ttl").asInt()),
                 json.path("renewal").asLong(),
-                json.path("container").asText());
+                new Origin(
+                        json.path("pod").asText(),
+                        json.path("volume").asText(),
+                        json.path("container").asText()));
         return Optional.of(
                 new Stamp(json.path("version").asText(), json.has("lease") ? Optional.of(term) : Optional.empty()));
     }
@@ -54,7 +72,9 @@ record Stamp(String version, Optional<Term> term) {
         term.ifPresent(t -> json.put("lease", t.lease())
                 .put("ttl", t.ttl().toSeconds())
                 .put("renewal", t.renewal())
-                .put("container", t.container()));
+                .put("pod", t.origin().pod())
+                .put("volume", t.origin().volume())
+                .put("container", t.origin().container()));
         annotations.put(place.stampName(), json.toString());
     }
 

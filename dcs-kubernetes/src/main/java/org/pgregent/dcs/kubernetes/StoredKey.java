@@ -20,7 +20,9 @@ record StoredKey(Place place, byte[] value, Version version, Optional<Stamp.Term
             Stamp stamp = own.orElseGet(() -> {
                 // Patroni's renewal changes the checksum, so each one is a term of its own.
                 String sum = Stamp.checksum(place, annotations);
-                return new Stamp(sum, place.foreignTtl(annotations).map(ttl -> new Stamp.Term(sum, ttl, 0, "")));
+                return new Stamp(
+                        sum,
+                        place.foreignTtl(annotations).map(ttl -> new Stamp.Term(sum, ttl, 0, Stamp.Origin.UNKNOWN)));
             });
             return new StoredKey(
                     place,

@@ -218,6 +218,10 @@ public final class ApiServer implements AutoCloseable {
         return call("GET", path, "");
     }
 
+    public String metrics() throws IOException, InterruptedException {
+        return send("GET", "/metrics", "").body();
+    }
+
     private HttpResponse<String> send(String method, String path, String body)
             throws IOException, InterruptedException {
         return send(method, path, body, HttpResponse.BodyHandlers.ofString());

@@ -1,6 +1,7 @@
 package org.pgregent.dcs.kubernetes;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashSet;
@@ -62,7 +63,7 @@ class KubernetesContractIT extends DcsContract {
                         server.addPod("n" + i + "-" + test, "10.1.0." + i, Map.of("test", test));
                     }
                 }
-                OwnPod pod = new OwnPod(node, Optional.empty());
+                OwnPod pod = new OwnPod(node, Files.createDirectories(folder.resolve(node)), Optional.empty());
                 return new KubernetesDcs(
                         new ApiClient(access, settings), new AnyKeyLayout(settings, pod), pod, Duration.ofSeconds(30));
             }

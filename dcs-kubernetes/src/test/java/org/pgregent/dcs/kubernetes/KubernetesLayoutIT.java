@@ -7,11 +7,13 @@ import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Version;
@@ -67,6 +69,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
     void aLockThatAnOperatorTouchedIsRenewed(String annotation) throws Exception {
         Lease lease = lead(n1, name1);
         annotate(lock, annotation);
+        assertThat(read(n2, leader)).isPresent();
+        assertThat(read(n1, leader).orElseThrow().leaseId()).contains(lease.id());
         assertThat(n1.renew(lease, CALL)).isTrue();
         assertThat(read(n1, leader).orElseThrow().leaseId()).contains(lease.id());
     }
@@ -86,8 +90,11 @@ class KubernetesLayoutIT extends KubernetesFaults {
         Lease lease = lead(n1, name1);
         publish(n1, lease, "primary", "running");
         server.call("DELETE", lock, "");
-        assertThatThrownBy(() -> n1.renew(lease, CALL)).hasMessageContaining("was deleted");
-        assertThat(read(n2, leader)).isEmpty();
+        for (int i = 0; i < 2; i++) {
+            assertThatThrownBy(() -> n1.renew(lease, CALL)).hasMessageContaining("was deleted");
+        }
+        assertThat(read(n1, leader)).isEmpty();
+        assertThat(n1.renew(lease, CALL)).isTrue();
         assertThat(read(n2, member1).orElseThrow().leaseId()).contains(lease.id());
     }
 
@@ -107,7 +114,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
         terminate(mark, 137);
 
         awaitHint();
-        assertThat(read(n2, member1).orElseThrow().leaseId()).isEmpty();
+        assertThat(read(n2, member1)).isEmpty();
         lead(n2, name2);
     }
 
@@ -177,16 +184,48 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void aPrimaryShowsItsRenewalsAndAnIdleReplicaWritesNothing() throws Exception {
-        Lease lease = n1.grant(LASTING, CALL);
-        for (String role : List.of("replica", "primary")) {
-            publish(n1, lease, role, "running");
-            front.calls.clear();
-            assertThat(n1.renew(lease, CALL)).isTrue();
-            assertThat(front.calls)
-                    .extracting(FaultyFront.Call::method)
-                    .containsExactly(role.equals("replica") ? "GET" : "PATCH");
+    void aMemberGoesWithItsLeaseUnlessPatroniWroteItOrTheServerWasAway() throws Exception {
+        String member2 = base + "/members/" + name2;
+        annotate("pods/" + name1, "'status':'{}'");
+        Duration ttl = Duration.ofSeconds(4);
+        ApiServer.await("the member key", () -> n2.put(
+                        member2, bytes("{}"), Expect.anything(), Optional.of(n2.grant(ttl, CALL)), CALL)
+                .written());
+        assertThat(read(n1, member2)).isPresent();
+        ApiServer.await("the end of its lease", () -> read(n1, member2).isEmpty());
+        assertThat(read(n1, member1)).isPresent();
+
+        ApiServer.await("the member without a lease", () -> {
+            front.answer("GET.*", 408, "{}");
+            assertThatThrownBy(() -> read(n1, member2)).isInstanceOf(DcsUnavailableException.class);
+            return read(n1, member2).filter(entry -> entry.leaseId().isEmpty()).isPresent();
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aNewPodTakesOverALivingLockOnlyOnTheSameVolume(boolean same) throws Exception {
+        lead(n1, name1);
+        server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
+        server.addPod(name1, "10.1.0.9", labels);
+        if (!same) {
+            Files.delete(folder.resolve(name1).resolve("volume"));
         }
+        Dcs next = connect(name1, Map.of());
+        Expect seen = Expect.at(read(next, leader).orElseThrow().version());
+        assertThat(next.put(leader, bytes(name1), seen, Optional.of(next.grant(LASTING, CALL)), CALL)
+                        .written())
+                .isEqualTo(same);
+    }
+
+    @Test
+    void anObjectThatLostItsLabelsIsNotOverwrittenAndGetsThemBack() throws Exception {
+        put(n1, "initialize", "1", Expect.absent());
+        server.call("PATCH", lock + "-config", "{'metadata':{'labels':{'app':null}}}");
+        assertThat(read(n2, base + "/initialize")).isPresent();
+        server.call("PATCH", lock + "-config", "{'metadata':{'labels':null}}");
+        assertThat(put(n2, "initialize", "", Expect.absent()).written()).isFalse();
+        assertThat(object(lock + "-config").labels()).isEqualTo(labels);
     }
 
     @Test

@@ -86,7 +86,10 @@ abstract class TwoPods {
                 Map.of("labels", Map.of("app", "db"), "use_endpoints", true, "kubeconfig", server.kubeconfig()));
         section.putAll(more);
         KubernetesSettings settings = KubernetesSettings.parse(section);
-        OwnPod pod = new OwnPod(name, Optional.of(Files.writeString(terminationLog(name), "")));
+        OwnPod pod = new OwnPod(
+                name,
+                Files.createDirectories(folder.resolve(name)),
+                Optional.of(Files.writeString(terminationLog(name), "")));
         Dcs dcs = new KubernetesDcs(
                 new ApiClient(ApiAccess.find(settings, Map.of(), folder), settings),
                 new PatroniLayout(settings, pod, LASTING),

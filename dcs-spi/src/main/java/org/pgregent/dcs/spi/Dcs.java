@@ -7,8 +7,9 @@ import java.util.Set;
 /**
  * A connection to a consensus store.
  *
- * <p>Every call may be made from any thread, blocks no longer than its {@code timeout} (plus a scheduling delay), and never
- * retries by itself: the caller owns the deadline. An expected outcome is a value; an exception says what the caller may
+ * <p>Every call may be made from any thread, blocks no longer than its {@code timeout} (plus a scheduling delay), and repeats a
+ * request only within that time and if it cannot take effect twice: the caller owns the deadline.
+ * An expected outcome is a value; an exception says what the caller may
  * conclude: {@link DcsUnavailableException} it did not happen, {@link DcsIndeterminateException} it may have happened or
  * may still happen, {@link DcsRefusedException} it will never work like this. An interrupt of the calling thread ends the
  * call with {@link DcsIndeterminateException} and leaves the interrupt flag set.

@@ -9,6 +9,7 @@ import java.util.TreeMap;
 import java.util.concurrent.locks.ReentrantLock;
 import org.pgregent.core.model.FailsafeView.Acceptance;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.port.Clock;
@@ -111,12 +112,23 @@ public final class Acceptances {
     /** Ends the acceptance of a node that has since answered that it is no primary: it needs the leader key to become one again. */
     synchronized void heard(PeerAnswers peers) {
         accepted.values()
-                .removeIf(a -> peers.askedNanos()
+                .removeIf(a -> !hasMoved(a.primary())
+                        && peers.askedNanos()
                                 .filter(at -> at - a.atNanos() > AGE_OF_A_LOOK.toNanos())
                                 .isPresent()
                         && peers.answers().stream()
                                 .anyMatch(p ->
                                         p.name().equals(a.primary()) && (p.down() || p.reachable() && !p.writable())));
+    }
+
+    /** Example: n1 is cut off from Kubernetes and deleted by force. The new pod n1 cannot speak for the old one, which still writes. */
+    private boolean hasMoved(NodeName primary) {
+        return last.map(StatusBoard.Pass::cluster)
+                .flatMap(cluster -> cluster.member(primary)
+                        .flatMap(MemberView::apiUrl)
+                        .filter(url ->
+                                !url.equals(cluster.failsafeMap().apiUrls().getOrDefault(primary.value(), url))))
+                .isPresent();
     }
 
     /** After each decision, before its action. */

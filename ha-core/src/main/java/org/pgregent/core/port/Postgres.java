@@ -83,7 +83,10 @@ public interface Postgres {
     /** What {@link #noteCluster} was last given, by this process or a former one. Cheap; asked in every pass. */
     Optional<String> notedCluster();
 
-    /** Whether that was noted on another machine, from which the data folder and what lies beside it were copied. */
+    /**
+     * Whether that was noted on another machine, from which the data folder and what lies beside it were copied. Also true for a base
+     * backup that has not been started yet.
+     */
     boolean isCopied();
 
     /** Notes outside of the data folder which cluster this node belongs to. */

@@ -145,7 +145,7 @@ public final class FormerPrimary {
                 .lastLeader()
                 .filter(name -> justBack
                         && !name.equals(s.me())
-                        && s.cluster().member(name).isEmpty())
+                        && s.cluster().member(name).flatMap(MemberView::leaseId).isEmpty())
                 .map(name -> "the store was away until a moment ago: giving %s, that led before, time to come back"
                         .formatted(name));
     }

@@ -41,7 +41,7 @@ final class LeaderKey {
         if (s.node().membership().copied()) {
             return s.postgres().isStopped()
                     ? s.waitBecause(
-                            "this node's data was copied from another machine, and the leader key may be of the agent there: waiting for its lease to end",
+                            "this node's data is a backup or a copy from another machine, and the leader key may be that of the original: waiting for its lease to end",
                             Duration.ofSeconds(1))
                     : Optional.empty();
         }

@@ -37,6 +37,11 @@ public final class NotedCluster {
         return known.size() > 1 && machine.isPresent() && !known.get(1).equals(machine.get());
     }
 
+    /** A server that makes an exclusive backup has a backup_label too, but also a postmaster.pid. */
+    public static boolean isBaseBackup(Path dataDir) {
+        return Files.exists(dataDir.resolve("backup_label")) && !Files.exists(dataDir.resolve("postmaster.pid"));
+    }
+
     /** A note that cannot be read counts as none: then this node leaves it to others to register the cluster. */
     private static List<String> read(Path file) {
         try {

@@ -70,8 +70,13 @@ final class DuplicateName {
         long waitingSaid = System.nanoTime() - SAY_AGAIN.toNanos();
         while (!cancelled.getAsBoolean()) {
             try {
-                Optional<MemberView> namesake = read().member(name);
-                Optional<String> taken = namesake.flatMap(MemberView::apiUrl)
+                ClusterView cluster = read();
+                // A pod that is deleted by force takes its member key along, and its agent may run on.
+                Optional<String> inFailsafe =
+                        Optional.ofNullable(cluster.failsafeMap().apiUrls().get(name.value()));
+                Optional<String> taken = cluster.member(name)
+                        .flatMap(MemberView::apiUrl)
+                        .or(() -> inFailsafe)
                         .filter(peers::isThere)
                         .filter(url -> !peers.answersAsAnother(new Peers.Peer(name, url)));
                 if (taken.isPresent()) {

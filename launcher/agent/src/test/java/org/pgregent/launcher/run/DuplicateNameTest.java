@@ -16,6 +16,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
@@ -42,8 +44,9 @@ class DuplicateNameTest {
                 }));
     }
 
-    @Test
-    void anotherAgentOfTheSameNameIsNamedAsPatroniDoes() throws Exception {
+    @ParameterizedTest
+    @CsvSource({"members/n1, api_url", "failsafe, n1"})
+    void anotherAgentOfTheSameNameIsNamedAsPatroniDoes(String key, String field) throws Exception {
         HttpServer other = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         other.createContext("/", exchange -> {
             exchange.sendResponseHeaders(503, -1);
@@ -53,8 +56,8 @@ class DuplicateNameTest {
         String url = "http://127.0.0.1:" + other.getAddress().getPort() + "/patroni";
         MemoryDcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
         dcs.put(
-                "/service/main/members/n1",
-                Json.spaced(Map.of("api_url", url)).getBytes(StandardCharsets.UTF_8),
+                "/service/main/" + key,
+                Json.spaced(Map.of(field, url)).getBytes(StandardCharsets.UTF_8),
                 Expect.anything(),
                 Optional.empty(),
                 Duration.ofSeconds(1));
