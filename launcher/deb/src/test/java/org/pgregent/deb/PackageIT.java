@@ -129,7 +129,7 @@ class PackageIT {
                     echo "zombies: $(grep -l '^State:.Z' /proc/[0-9]*/status | wc -l)"
                     kill -TERM 1
                 ) &
-                # Like Java, it waits for nobody.
+                # Like Java, sleep does not reap orphans.
                 exec sleep 120
                 """);
         Files.setPosixFilePermissions(java, PosixFilePermissions.fromString("rwx------"));

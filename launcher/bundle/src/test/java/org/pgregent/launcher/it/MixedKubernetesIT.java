@@ -16,7 +16,7 @@ class MixedKubernetesIT {
     @CsvSource({"endpoints, off, false", "endpoints, on, true", "configmaps, off, true", "configmaps, on, false"})
     void eachKindTakesOverFromTheOther(String kind, String mode, boolean failsafe, @TempDir Path folder)
             throws Exception {
-        try (ExternalStore store = KubernetesStore.open(folder, kind.equals("endpoints"))) {
+        try (ExternalStore store = KubernetesStore.open(folder, kind.equals("endpoints"), 2)) {
             new ThereAndBack(mode).run(store, failsafe, folder);
         }
     }
