@@ -79,15 +79,16 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
             throw new IOException(
                     "the user in " + file + " logs in by a plug-in, and only tokens and certificates are supported");
         }
-        URI server = URI.create(cluster.path("server").asText().replaceAll("/+$", ""));
-        if (server.getHost() == null || !String.valueOf(server.getScheme()).matches("https?")) {
+        String server = cluster.path("server").asText().replaceAll("/+$", "");
+        // The address appears in the log, so it must hold no password.
+        if (!server.matches("https?://[^@]+") || URI.create(server).getHost() == null) {
             throw new IOException("the server in " + file + " is not of the form https://host:port");
         }
         Token token = user.hasNonNull("tokenFile")
                 ? () -> Files.readString(
                         file.resolveSibling(user.path("tokenFile").asText()))
                 : () -> user.path("token").asText("");
-        return new ApiAccess(server, tls(file, cluster, user), token, false);
+        return new ApiAccess(URI.create(server), tls(file, cluster, user), token, false);
     }
 
     private static JsonNode named(Path file, JsonNode all, String kind, String name) throws IOException {

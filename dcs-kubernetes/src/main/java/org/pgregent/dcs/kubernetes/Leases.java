@@ -36,6 +36,9 @@ final class Leases {
     /** Own keys that a renewal found deleted, and when. No renewal counts until a read has shown that to the caller. */
     private final Map<String, Long> unseenLosses = new ConcurrentHashMap<>();
 
+    /** The last term of each key that was reported as absent. Later trouble does not bring it back. */
+    private final Map<String, Stamp.Term> gone = new ConcurrentHashMap<>();
+
     Leases(ObjectStore objects, OwnPod pod, Expiry expiry) {
         this.objects = objects;
         this.pod = pod;
@@ -77,10 +80,11 @@ final class Leases {
      * more ttl then, without a lease, so that a primary does not drop its healthy standbys.
      */
     private boolean isSpared(StoredKey key) {
-        return key.place().isInPod()
-                && key.term()
-                        .filter(term -> !expiry.isDead(term) && objects.hadTroubleWithin(term.ttl()))
-                        .isPresent();
+        Stamp.Term term = key.term().orElseThrow();
+        if (!key.place().isInPod() || expiry.isDead(term) || !objects.hadTroubleWithin(term.ttl())) {
+            gone.put(key.place().key(), term);
+        }
+        return !term.equals(gone.get(key.place().key()));
     }
 
     void wasRead(long beganNanos) {
@@ -158,6 +162,8 @@ final class Leases {
         try {
             writeAgain(lease, held, DcsDeadline.in(Duration.ofNanos(deadline.leftNanos() / 4)));
         } catch (DcsException e) {
+            // The next read shows it off the lease, so the caller writes it again, with more time.
+            lease.forget(held.place());
             LOG.warn("{} could not be renewed: {}", held.place().key(), e.getMessage());
         }
     }

@@ -96,6 +96,9 @@ abstract class KubernetesFaults extends TwoPods {
         front.answer("PATCH.*pods.*", 400, "{}");
         assertThat(n1.renew(lease, CALL)).isTrue();
         assertThat(front.heal()).isFalse();
+        assertThat(read(n1, member1).orElseThrow().leaseId().orElseThrow())
+                .as("so that the agent writes it again")
+                .isNotEqualTo(lease.id());
     }
 
     @Test

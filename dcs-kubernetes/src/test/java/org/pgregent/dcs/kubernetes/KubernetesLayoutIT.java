@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -192,14 +193,24 @@ class KubernetesLayoutIT extends KubernetesFaults {
                         member2, bytes("{}"), Expect.anything(), Optional.of(n2.grant(ttl, CALL)), CALL)
                 .written());
         assertThat(read(n1, member2)).isPresent();
-        ApiServer.await("the end of its lease", () -> read(n1, member2).isEmpty());
-        assertThat(read(n1, member1)).isPresent();
+        TimeUnit.SECONDS.sleep(ttl.toSeconds());
 
-        ApiServer.await("the member without a lease", () -> {
-            front.answer("GET.*", 408, "{}");
-            assertThatThrownBy(() -> read(n1, member2)).isInstanceOf(DcsUnavailableException.class);
-            return read(n1, member2).filter(entry -> entry.leaseId().isEmpty()).isPresent();
-        });
+        long failed = System.nanoTime();
+        failOneRead();
+        boolean spared =
+                read(n1, member2).filter(entry -> entry.leaseId().isEmpty()).isPresent();
+        assertThat(spared || System.nanoTime() - failed > ttl.toNanos())
+                .as("there without a lease, for one ttl")
+                .isTrue();
+
+        ApiServer.await("the end of the member", () -> read(n1, member2).isEmpty());
+        failOneRead();
+        assertThat(n1.readAll(base, CALL).entries()).containsOnlyKeys(member1);
+    }
+
+    private void failOneRead() {
+        front.answer("GET.*", 408, "{}");
+        assertThatThrownBy(() -> read(n1, leader)).isInstanceOf(DcsUnavailableException.class);
     }
 
     @ParameterizedTest

@@ -48,6 +48,8 @@ class KubernetesSettingsTest {
         assertThat(access(text, Map.of()).server()).hasToString("https://a");
         assertThat(access(text, Map.of("context", "b")).server()).hasToString("https://b");
         assertThatThrownBy(() -> access(text, Map.of("context", "c"))).hasMessageContaining("has no context 'c'");
+        assertThatThrownBy(() -> access(text.replace("//a", "//me:hunter2@a"), Map.of()))
+                .hasMessageNotContaining("hunter2");
     }
 
     @Test

@@ -240,7 +240,13 @@ public final class Agent implements AutoCloseable {
             // If the guard is not disarmed before its deadline, a hardware watchdog resets the machine.
             return guard.isAboutToEnd(now, SafeTimes.of(settings.ttl())) ? LEAST_PASS : settings.retryTimeout();
         }
-        Duration hurried = left.compareTo(LEAST_PASS) > 0 ? left : LEAST_PASS;
+        // With a lease of 2 s the guard acts 250 ms after the stop is due, and the pass must have ended by then.
+        Duration least = lease.view()
+                .times()
+                .map(times -> times.killMargin().multipliedBy(4).dividedBy(5))
+                .filter(room -> room.compareTo(LEAST_PASS) < 0)
+                .orElse(LEAST_PASS);
+        Duration hurried = left.compareTo(least) > 0 ? left : least;
         return hurried.compareTo(settings.retryTimeout()) < 0 ? hurried : settings.retryTimeout();
     }
 

@@ -82,4 +82,25 @@ class ShortLeaseTest {
             cluster.scheduler().close();
         }
     }
+
+    /** Found by seed 1001269. The simulator fails if the guard has to stop a primary whose agent is awake. */
+    @Test
+    void withALeaseOfTwoSecondsTheAgentStopsBeforeItsGuard() {
+        SimCluster cluster = new SimCluster(Setup.quiet(7, 4, 1, 5, 2), RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(40 * SECOND);
+            SimNode primary = cluster.primary().orElseThrow();
+            // The store goes silent right after a renewal, so that the agent sleeps until its stop is due.
+            Optional<Long> former = primary.guard().deadlineNanos();
+            while (primary.guard().deadlineNanos().equals(former)) {
+                cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 100_000);
+            }
+            cluster.network().cut(cluster.network().store(), primary.index(), 60 * SECOND);
+            cluster.scheduler().runUntil(50 * SECOND);
+            assertThat(primary.postgres().acceptsWrites()).isFalse();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
 }

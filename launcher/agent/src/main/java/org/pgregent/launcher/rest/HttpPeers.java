@@ -94,15 +94,13 @@ public final class HttpPeers implements Peers {
         }
     }
 
-    /** Whether an agent of another name has the member's address now. A pod's record stays when its address goes to another pod. */
-    public boolean answersAsAnother(Peer peer) {
-        return request(peer.apiUrl(), PATIENCE)
+    /** The name of the agent that answers there, if it tells one. Takes a few seconds at most. */
+    public Optional<String> nameAt(String apiUrl) {
+        return request(apiUrl, PATIENCE)
                 .thenCompose(request -> send(way.client(), request, PATIENCE))
-                .thenApply(got -> Json.object(got.body())
-                        .filter(document -> !isOf(peer, document))
-                        .isPresent())
+                .thenApply(got -> Json.object(got.body()).flatMap(HttpPeers::nameIn))
                 .orTimeout(PATIENCE.toMillis(), TimeUnit.MILLISECONDS)
-                .exceptionally(noAnswer -> false)
+                .exceptionally(noAnswer -> Optional.empty())
                 .join();
     }
 
@@ -227,9 +225,13 @@ public final class HttpPeers implements Peers {
 
     /** Two members behind one address would otherwise vouch for each other. */
     private static boolean isOf(Peer peer, Map<String, Object> document) {
-        return !(document.get("patroni") instanceof Map<?, ?> agent)
-                || agent.get("name") == null
-                || peer.name().value().equals(agent.get("name").toString());
+        return nameIn(document).map(peer.name().value()::equals).orElse(true);
+    }
+
+    private static Optional<String> nameIn(Map<String, Object> document) {
+        return document.get("patroni") instanceof Map<?, ?> agent
+                ? Optional.ofNullable(agent.get("name")).map(Object::toString)
+                : Optional.empty();
     }
 
     private static Optional<Lsn> lsn(Object value) {

@@ -7,7 +7,6 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.port.Peers;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -70,15 +69,7 @@ final class DuplicateName {
         long waitingSaid = System.nanoTime() - SAY_AGAIN.toNanos();
         while (!cancelled.getAsBoolean()) {
             try {
-                ClusterView cluster = read();
-                // A pod that is deleted by force takes its member key along, and its agent may run on.
-                Optional<String> inFailsafe =
-                        Optional.ofNullable(cluster.failsafeMap().apiUrls().get(name.value()));
-                Optional<String> taken = cluster.member(name)
-                        .flatMap(MemberView::apiUrl)
-                        .or(() -> inFailsafe)
-                        .filter(peers::isThere)
-                        .filter(url -> !peers.answersAsAnother(new Peers.Peer(name, url)));
+                Optional<String> taken = namesake(read());
                 if (taken.isPresent()) {
                     LOG.atError()
                             .addMarker(CRITICAL)
@@ -102,6 +93,18 @@ final class DuplicateName {
                 waker.await(RETRY);
             }
         }
+    }
+
+    /**
+     * The address of a living agent with this name. In Kubernetes a member's address may have gone to another pod. And a pod that is deleted
+     * by force loses its member key while its agent may run on; then only the failsafe key has its address.
+     */
+    private Optional<String> namesake(ClusterView cluster) {
+        Optional<String> published = cluster.member(name).flatMap(MemberView::apiUrl);
+        return published
+                .or(() -> Optional.ofNullable(cluster.failsafeMap().apiUrls().get(name.value())))
+                .filter(peers::isThere)
+                .filter(url -> peers.nameAt(url).map(name.value()::equals).orElse(published.isPresent()));
     }
 
     private ClusterView read() throws DcsException {

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -45,11 +46,18 @@ class DuplicateNameTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"members/n1, api_url", "failsafe, n1"})
-    void anotherAgentOfTheSameNameIsNamedAsPatroniDoes(String key, String field) throws Exception {
+    @CsvSource({"members/n1, api_url, , n2", "failsafe, n1, n1, "})
+    void anotherAgentOfTheSameNameIsNamedAsPatroniDoes(String key, String field, String refusing, String harmless)
+            throws Exception {
+        AtomicReference<String> name = new AtomicReference<>(refusing);
         HttpServer other = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         other.createContext("/", exchange -> {
-            exchange.sendResponseHeaders(503, -1);
+            exchange.sendResponseHeaders(503, 0);
+            if (name.get() != null) {
+                exchange.getResponseBody()
+                        .write(Json.spaced(Map.of("patroni", Map.of("name", name.get())))
+                                .getBytes(StandardCharsets.UTF_8));
+            }
             exchange.close();
         });
         other.start();
@@ -67,13 +75,9 @@ class DuplicateNameTest {
                     .hasMessageContainingAll("name 'n1'", url, "give this node another name");
             assertThat(log.lines()).contains("Can't start; there is already a node named 'n1' running");
 
-            other.createContext("/patroni", exchange -> {
-                exchange.sendResponseHeaders(200, 0);
-                exchange.getResponseBody().write("{\"patroni\":{\"name\":\"n2\"}}".getBytes(StandardCharsets.UTF_8));
-                exchange.close();
-            });
+            name.set(harmless);
             assertThatCode(() -> start(dcs, new Waker()).check(() -> false))
-                    .as("n2 has the former address of n1")
+                    .as("another server has the former address of n1")
                     .doesNotThrowAnyException();
         } finally {
             other.stop(0);

@@ -10,9 +10,11 @@ import org.pgregent.dcs.kubernetes.ApiServer;
 /** An API server with a pod for each node of the test clusters. The agents run beside it, on this machine. */
 record KubernetesStore(ApiServer server, Map<String, Object> settings) implements ExternalStore {
 
-    static KubernetesStore open(Path folder, boolean endpoints) throws Exception { return open(folder, endpoints, 3); }
+    static KubernetesStore open(Path folder, boolean endpoints) throws Exception {
+        return open(folder, endpoints, 3);
+    }
 
-static KubernetesStore open(Path folder, boolean endpoints, int pods) throws Exception {
+    static KubernetesStore open(Path folder, boolean endpoints, int pods) throws Exception {
         // The agents' user reads the kubeconfig.
         Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
         ApiServer server = ApiServer.start(folder.resolve("kubernetes"));

@@ -27,7 +27,7 @@ final class ThereAndBack {
 
     void run(ExternalStore store, boolean failsafe, Path folder) throws Exception {
         // Short, because it is part of the path of PostgreSQL's socket.
-String name = "mixed-" + store.section().charAt(0) + "-" + mode + "-" + failsafe;
+        String name = "mixed-" + store.section().charAt(0) + "-" + mode + "-" + failsafe;
         try (ClusterHarness harness = inMode(
                         ClusterHarness.create(name, mode.equals("quorum") ? 3 : 2, MixedClusterIT.TIMERS), mode)
                 .withDynamic("failsafe_mode", failsafe)
