@@ -176,6 +176,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
      */
     public void beginAfterFormer() throws PostgresException, InterruptedException {
         folder.programs().end();
+        folder.correctMode();
         archiver.start();
     }
 

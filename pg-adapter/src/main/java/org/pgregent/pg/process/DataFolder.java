@@ -70,6 +70,23 @@ public final class DataFolder {
         };
     }
 
+    /** PostgreSQL starts only with mode 700 or 750, but Kubernetes makes a volume writable for the group (fsGroup). */
+    public void correctMode() {
+        try {
+            if (Files.isDirectory(dataDir)
+                    && !PosixFilePermissions.fromString("rwxr-x---")
+                            .containsAll(Files.getPosixFilePermissions(dataDir))) {
+                Files.setPosixFilePermissions(dataDir, AtomicFiles.PRIVATE_FOLDER);
+                LOG.info("changed the mode of the data folder {} to 700, as PostgreSQL requires", dataDir);
+            }
+        } catch (IOException e) {
+            LOG.warn(
+                    "cannot change the mode of the data folder {} to 700; make the agent's user its owner: {}",
+                    dataDir,
+                    reason(e));
+        }
+    }
+
     /** Empties the folder for initdb or pg_basebackup. */
     public void beginFilling() throws PostgresException {
         fill(false);
