@@ -1,6 +1,7 @@
 package org.pgregent.launcher.config;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
@@ -22,21 +23,26 @@ public final class StateFolder {
      * container, so what lies beside it belongs to the container. Not if the configuration names a folder.
      */
     public static Optional<String> severed(Path folder, Path dataDir) {
-        try {
-            Path parent = dataDir.getParent();
-            if (parent == null
-                    || !folder.equals(usual(dataDir))
-                    || !Files.exists(dataDir)
-                    || Files.getAttribute(dataDir, "unix:dev").equals(Files.getAttribute(parent, "unix:dev"))) {
-                return Optional.empty();
-            }
-        } catch (IOException cannotTell) {
+        if (!folder.equals(usual(dataDir)) || !isMountPoint(dataDir)) {
             return Optional.empty();
         }
         return Optional.of("the data folder " + dataDir + " is a file system of its own, and " + folder
                 + " is not on it: if that is lost, as with a container made anew, a half copied or half rewound data folder is"
                 + " started as if it were whole. Mount the volume one folder higher, or let regent.state_dir name a folder that"
                 + " lasts as long as the data");
+    }
+
+    /** False if that cannot be told. */
+    public static boolean isMountPoint(Path folder) {
+        try {
+            // A bind mount may have the same device as its parent, so only this list tells.
+            String name = folder.toRealPath().toString().replace(" ", "\\040");
+            return new String(Files.readAllBytes(Path.of("/proc/self/mounts")), StandardCharsets.UTF_8)
+                    .lines()
+                    .anyMatch(line -> line.split(" ", 3)[1].equals(name));
+        } catch (IOException cannotTell) {
+            return false;
+        }
     }
 
     /** Why this user cannot keep anything there, and what to do; empty if nothing is in the way. */

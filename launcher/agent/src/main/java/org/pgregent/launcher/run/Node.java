@@ -76,8 +76,10 @@ public final class Node implements Work {
         StateFolder.severed(config.own().stateDir(), config.postgres().folders().dataDir())
                 .ifPresent(LOG::warn);
         config.alsoStartedByDebian().ifPresent(LOG::warn);
-        try (NodeLock lock = NodeLock.take(config.own().stateDir())) {
-            LOG.debug("holding {}", lock);
+        try (NodeLock lock = NodeLock.take(config.own().stateDir());
+                VolumeLock volume = VolumeLock.inAPod(
+                        config.postgres().folders().dataDir(), config.own().stateDir())) {
+            LOG.debug("holding {} and {}", lock, volume);
             // To wait for the store is work, too: PostgreSQL may have been left running.
             begun.run();
             return runAlone();
