@@ -64,6 +64,7 @@ public final class CtlMain {
             "restart",
             "reload",
             "reinit",
+            "rollout",
             "flush",
             "show-config",
             "edit-config",
@@ -184,6 +185,7 @@ public final class CtlMain {
             case "restart" -> new RestartCommand();
             case "reload" -> new ReloadCommand();
             case "reinit" -> new ReinitCommand();
+            case "rollout" -> new RolloutCommand();
             case "flush" -> new FlushCommand();
             case "edit-config" -> new EditConfigCommand();
             case "remove" -> new RemoveCommand();
