@@ -76,6 +76,8 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source
+        # A whole Kubernetes needs the machine for itself: beside other classes it would exceed CLASS_MINUTES_MAX.
+        self.runs_alone = "KubernetesNode.start()" in source
         self.needs_kubernetes = "Kubernetes" in self.simple
 
 
@@ -310,7 +312,9 @@ def main():
         pool = concurrent.futures.ThreadPoolExecutor(wanted.jobs)
         try:
             place.install_program()
-            outcomes = list(pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), tests))
+            together = [test for test in tests if not test.runs_alone]
+            outcomes = list(pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), together))
+            outcomes += [run_patiently(test, place, ttl, stalls, repeated) for test in tests if test.runs_alone]
         except KeyboardInterrupt:
             pool.shutdown(wait=False, cancel_futures=True)
             place.remove()

@@ -1,0 +1,29 @@
+# The agents' rights: read pods and Endpoints of this namespace, and change only those of this cluster.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: pg}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: pg}
+rules:
+  - apiGroups: [""]
+    resources: [pods, endpoints]
+    verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [pg-0, pg-1, pg-2] # add names here before you raise `replicas`
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [endpoints]
+    resourceNames: [pg, pg-config, pg-sync, pg-failover]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [endpoints] # Kubernetes cannot limit `create` to names
+    verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: pg}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: pg}
+subjects: [{kind: ServiceAccount, name: pg}]

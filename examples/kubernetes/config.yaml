@@ -1,0 +1,37 @@
+# What is the same in all pods. Names, addresses and passwords are variables in statefulset.yaml.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: pg-agent}
+data:
+  agent.yml: |
+    scope: pg
+    kubernetes:
+      labels: {application: pgregent}
+      use_endpoints: true
+      ports: [{name: postgresql, port: 5432}]
+    restapi:
+      listen: 0.0.0.0:8008
+    bootstrap:
+      initdb: [data-checksums, {encoding: UTF8}]
+      dcs: # only for a new cluster; later use `regentctl edit-config`
+        ttl: 30
+        loop_wait: 5
+        retry_timeout: 10
+        synchronous_mode: true
+        failsafe_mode: true
+        postgresql:
+          use_pg_rewind: true
+          pg_hba:
+            - local all all peer
+            - local replication all peer
+            - host all all all scram-sha-256
+            - host replication replicator all scram-sha-256
+    postgresql:
+      listen: 0.0.0.0:5432
+      data_dir: /var/lib/postgresql/data # below the mount point, so that the state folder is on the volume, too
+      pgpass: /tmp/pgpass
+      use_unix_socket: true
+      parameters: {unix_socket_directories: /run/postgresql}
+      authentication:
+        superuser: {username: postgres}
+        replication: {username: replicator}

@@ -1,0 +1,92 @@
+package org.pgregent.bundle.kubernetes;
+
+import java.time.Instant;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.IntStream;
+import org.pgregent.bundle.kubernetes.RowWriter.Ack;
+
+/** Measures the seconds without writes through the Service; see {@code bin/measure-kubernetes}. */
+public final class KubernetesFigures {
+
+    private interface Fault {
+        void hit(String pod) throws Exception;
+    }
+
+    private KubernetesFigures() {}
+
+    public static void main(String[] arguments) throws Exception {
+        int rounds = Integer.parseInt(arguments[2]);
+        try (KubernetesNode node = KubernetesNode.start()) {
+            if (arguments[0].equals("patroni")) {
+                PatroniPods.install(node);
+            } else {
+                Page.INSTALL.runOn(node);
+            }
+            Pods pods = Pods.of(node, "pg");
+            pods.awaitHealthy();
+            pods.sql(RowWriter.TABLE);
+            if (arguments[1].equals("async")) {
+                node.run("kubectl exec pg-0 -- " + (arguments[0].equals("patroni") ? "patronictl" : "regentctl")
+                        + " edit-config --force -s synchronous_mode=false -s ttl=20 -s loop_wait=1 -s retry_timeout=5");
+                node.await("asynchronous mode", () -> !isSynchronous(pods));
+            }
+            measure("pod deleted", rounds, pods, pod -> node.run("kubectl delete pod --wait=false " + pod));
+            measure(
+                    "pod deleted by force",
+                    rounds,
+                    pods,
+                    pod -> node.run("kubectl delete pod --force --wait=false " + pod));
+            measure("container killed", rounds, pods, pod -> node.order("kill " + pod));
+        }
+    }
+
+    private static void measure(String name, int rounds, Pods pods, Fault fault) throws Exception {
+        boolean synchronous = isSynchronous(pods);
+        double[] seconds = new double[rounds];
+        for (int round = 0; round < rounds; round++) {
+            String primary = pods.primary();
+            try (RowWriter writer = new RowWriter(pods, pods.service(), true)) {
+                pods.node().await("writes", () -> writer.acks().size() > 100);
+                String before = writer.acks().get(0).server();
+                fault.hit(primary);
+                pods.node()
+                        .await(
+                                "writes on the next primary",
+                                () -> writer.acks().stream()
+                                                .filter(ack -> !ack.server().equals(before))
+                                                .count()
+                                        > 50);
+                seconds[round] = longestGap(writer.acks());
+            }
+            System.out.printf(Locale.ROOT, "  %s %s: %.2f s%n", Instant.now(), primary, seconds[round]);
+            // The kubelet doubles its wait after each kill, up to five minutes. A new pod begins anew.
+            String restarts = "kubectl get pod --ignore-not-found -o jsonpath={..restartCount} " + primary;
+            if (pods.node().run(restarts).matches("[2-9]")) {
+                pods.node().run("kubectl delete pod " + primary);
+            }
+            if (synchronous) {
+                pods.awaitHealthy();
+            } else {
+                pods.awaitStreaming();
+            }
+        }
+        Arrays.sort(seconds);
+        double median = (seconds[rounds / 2] + seconds[(rounds - 1) / 2]) / 2;
+        System.out.printf(
+                Locale.ROOT, "%s: median %.2f s (%.2f to %.2f)%n", name, median, seconds[0], seconds[rounds - 1]);
+    }
+
+    private static boolean isSynchronous(Pods pods) throws Exception {
+        return !pods.sql("show synchronous_standby_names").contains("");
+    }
+
+    private static double longestGap(List<Ack> acks) {
+        return IntStream.range(1, acks.size())
+                .mapToDouble(
+                        next -> (acks.get(next).answered() - acks.get(next - 1).answered()) / 1e9)
+                .max()
+                .orElseThrow();
+    }
+}
