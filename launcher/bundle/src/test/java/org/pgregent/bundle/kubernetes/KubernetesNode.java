@@ -110,7 +110,7 @@ final class KubernetesNode implements AutoCloseable {
 
     String logs() throws IOException, InterruptedException {
         return run(
-                "set +e; kubectl get pods -o wide -L role; kubectl logs -l application=pgregent --prefix --tail=40; true");
+                "set +e; kubectl get pods -o wide -L role; kubectl logs -l application=pgregent --prefix --tail=40; tail kubelet.log");
     }
 
     @Override
