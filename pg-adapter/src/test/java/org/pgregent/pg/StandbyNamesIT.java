@@ -59,6 +59,44 @@ class StandbyNamesIT {
         }
     }
 
+    /** All else that makes a standby answer is switched off, including the records of the background writer. */
+    @Test
+    void aWaitingCommitIsReleasedByANewStandbyThatHasItAlready() throws Exception {
+        try (PgFixture a = new PgFixture(folder, "node-a").primary();
+                PgFixture b = new PgFixture(folder, "node-b")) {
+            for (String setting : List.of(
+                    "wal_receiver_status_interval = '1h'",
+                    "wal_receiver_timeout = 0",
+                    "wal_sender_timeout = 0",
+                    "autovacuum = off")) {
+                a.sql("ALTER SYSTEM SET " + setting);
+            }
+            a.keepSlotFor(b);
+            b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
+            b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
+            StandbyNames gone = StandbyNames.parse("gone");
+            a.postgres.applyConfiguration(managed(gone, true, false), LONG);
+            a.postgres.awaitStandbyNames(gone, true, LONG);
+            long writer =
+                    Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"));
+            PgFixture.signal("STOP", writer);
+            try {
+                FutureTask<String> commit = new FutureTask<>(() -> a.ask("SELECT lo_create(7)"));
+                new Thread(commit).start();
+                await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
+                await("its replay", () -> b.ask("SELECT count(*) FROM pg_largeobject_metadata")
+                        .equals("1"));
+
+                a.postgres.applyConfiguration(managed(B, true, false), LONG);
+                a.postgres.awaitStandbyNames(B, false, LONG);
+                await("the acknowledgement", commit::isDone);
+                assertThat(commit.get()).isEqualTo("7");
+            } finally {
+                PgFixture.signal("CONT", writer);
+            }
+        }
+    }
+
     /** Without a WAL receiver only a replication connection tells the timeline, and pg_control still has the former one. */
     @Test
     void aStandbyThatCannotTellItsTimelineAbstains() throws Exception {

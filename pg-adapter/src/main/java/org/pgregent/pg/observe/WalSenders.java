@@ -33,6 +33,15 @@ public final class WalSenders {
             WHERE r.sync_priority > 0 AND NOT pg_is_in_recovery() OR %b AND a.backend_type = 'checkpointer'
             """;
 
+    /**
+     * A WAL sender releases commits only when its standby answers. If the new standby has all WAL and all clients wait, that is after
+     * wal_receiver_status_interval, 10 s. An empty transaction makes it answer now, and does not wait for a standby itself.
+     */
+    private static final String PROMPT_AN_ANSWER = """
+            SELECT set_config('synchronous_commit', 'off', true), txid_current()
+            FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1
+            """;
+
     private static final String LOWERED = """
             SELECT string_agg(concat_ws(' ', 'role ' || r.rolname, 'database ' || d.datname, c), ', ')
             FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c
@@ -62,6 +71,7 @@ public final class WalSenders {
             String end = LocalSql.text(
                     statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
             awaitProcesses(statement, DOUBTFUL.formatted(end, checkpointerToo), deadline);
+            statement.execute(PROMPT_AN_ANSWER);
             tellOfLowered(statement);
             return null;
         });
