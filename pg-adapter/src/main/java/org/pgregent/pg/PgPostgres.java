@@ -59,6 +59,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final Connections connections;
     private final DataFolder folder;
     private final PgProcess process;
+    private final ControlData controlData;
     private final PgConfigFiles files;
     private final PgProbe probe;
     private final LocalSql sql;
@@ -92,7 +93,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.folder = new DataFolder(config.dataDir(), config.folders().stateDir());
         this.process =
                 new PgProcess(programs, config.dataDir(), config.folders().stateDir());
-        ControlData controlData = new ControlData(programs, config.dataDir());
+        this.controlData = new ControlData(programs, config.dataDir());
         this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()));
         this.probe = new PgProbe(connections);
         this.sql = new LocalSql(connections);
@@ -229,6 +230,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
         sql.checkpoint(Deadline.in(timeout));
+        // With the former checkpoint in the next view, the agent would order another one.
+        controlData.forget();
     }
 
     @Override

@@ -2,6 +2,7 @@ package org.pgregent.pg;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import org.pgregent.core.model.Callback;
@@ -133,6 +134,8 @@ final class PgServer {
                 opening.wantsFormer() ? files.takeBack(settings, role) : Optional.empty();
         SortedMap<String, String> parameters = former.orElse(files.commandLine());
         ServerFolders.make(config.dataDir(), files.values());
+        ServerFolders.removeSocketLocks(
+                config.dataDir(), files.values(), Objects.requireNonNull(parameters.get("port")));
         clientsHeld.set(settings.isStrict() && !role.standby());
         gate.around(clientsHeld.isSet(), () -> {
             process.start(

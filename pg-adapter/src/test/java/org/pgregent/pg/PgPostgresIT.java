@@ -295,6 +295,38 @@ class PgPostgresIT {
         assertThat(a.ask("SELECT count(*) FROM t")).isEqualTo("1");
     }
 
+    /** As in a restarted container, after pg_rewind has removed postmaster.pid. */
+    @Test
+    void aSocketLockWhosePidIsTakenDoesNotPreventAStart(@TempDir Path folder) throws Exception {
+        int port = FreePorts.take();
+        PgConfig config =
+                PgFixture.withSocket(PgFixture.config(folder.resolve("n"), "n", port, PgFixture.USERS), folder);
+        var other = new ProcessBuilder("sleep", "600").start();
+        try (PgFixture node = new PgFixture(config)) {
+            node.primary();
+            Path lock = folder.resolve(".s.PGSQL." + port + ".lock");
+            String content = Files.readString(lock);
+            node.postgres.stop(StopMode.FAST, LONG);
+            Files.writeString(lock, content.replaceFirst("[0-9]+", Long.toString(other.pid())));
+
+            node.postgres.startPrimary(PostgresSettings.NONE, LONG);
+
+            assertThat(node.view().isPrimary()).isTrue();
+        } finally {
+            other.destroyForcibly();
+        }
+    }
+
+    @Test
+    void theViewAfterACheckpointShowsIt() throws Exception {
+        a.primary();
+        for (int round = 0; round < 3; round++) {
+            var before = a.view().control().orElseThrow().checkpoint();
+            a.postgres.checkpoint(LONG);
+            assertThat(a.view().control().orElseThrow().checkpoint()).isNotEqualTo(before);
+        }
+    }
+
     @Test
     void aStandbyWithoutUpstreamTellsTheTimelineItHasReplayedAndNotWhatPgControlStillSays() throws Exception {
         a.primary();

@@ -118,6 +118,11 @@ public final class ControlData {
         return cached;
     }
 
+    /** The next listing is made anew, whatever age would do. */
+    public synchronized void forget() {
+        cached = null;
+    }
+
     private FileTime modified() throws PostgresException {
         try {
             return Files.getLastModifiedTime(file);

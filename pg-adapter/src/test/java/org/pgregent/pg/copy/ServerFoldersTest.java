@@ -16,6 +16,26 @@ class ServerFoldersTest {
     private Path folder;
 
     @Test
+    void removesOnlyTheSocketLocksOfADeadPostmasterOfThisDataFolder() throws Exception {
+        Path data = Files.createDirectory(folder.resolve("data"));
+        Map<String, String> values = Map.of("unix_socket_directories", "missing, " + folder);
+        Path lock = folder.resolve(".s.PGSQL.5432.lock");
+        Process postmaster =
+                new ProcessBuilder("sleep", "600").directory(data.toFile()).start();
+        try {
+            Files.writeString(lock, postmaster.pid() + "\n" + data + "\n");
+            ServerFolders.removeSocketLocks(data, values, "5432");
+            assertThat(lock).as("of a living postmaster").exists();
+        } finally {
+            postmaster.destroyForcibly().waitFor();
+        }
+        ServerFolders.removeSocketLocks(folder.resolve("other"), values, "5432");
+        assertThat(lock).as("of another data folder").exists();
+        ServerFolders.removeSocketLocks(data, values, "5432");
+        assertThat(lock).doesNotExist();
+    }
+
+    @Test
     void makesWhatIsMissing() throws Exception {
         Path data = Files.createDirectory(folder.resolve("data"));
         String sockets = "@abstract, " + folder + "/run/a ,\"" + folder + "/b c\", " + folder;
