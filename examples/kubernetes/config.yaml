@@ -21,6 +21,8 @@ data:
         failsafe_mode: true
         postgresql:
           use_pg_rewind: true
+          parameters:
+            wal_retrieve_retry_interval: 500ms # after a restart of the primary, commits wait until a standby has connected again
           pg_hba:
             - local all all peer
             - local replication all peer

@@ -1,6 +1,7 @@
 package org.pgregent.launcher;
 
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.LogConfig;
@@ -15,6 +16,12 @@ import org.slf4j.LoggerFactory;
 final class AgentProcess {
 
     private static final Logger LOG = LoggerFactory.getLogger(AgentProcess.class);
+
+    /**
+     * A Service leads to a pod for about a second after its address was taken out. While the pod exists, a client is refused and tries
+     * again at once. If the pod is gone, the client waits for its connect_timeout. So in a pod the process ends this much later.
+     */
+    private static final Duration SERVICES_FORGET = Duration.ofMillis(1500);
 
     private AgentProcess() {}
 
@@ -38,7 +45,12 @@ final class AgentProcess {
         } catch (IOException e) {
             throw new ConfigException("the log cannot be opened: " + e.getMessage() + ": correct log.dir");
         }
-        return work.run(manager::ready);
+        int exitCode = work.run(manager::ready);
+        // A leader key that is kept on purpose would be lost if the kubelet killed the container during the pause.
+        if (exitCode == 0 && !work.keptTheLeaderKey() && System.getenv("KUBERNETES_SERVICE_HOST") != null) {
+            Thread.sleep(SERVICES_FORGET.toMillis());
+        }
+        return exitCode;
     }
 
     /** The folder was looked at when the configuration was read. */

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard;
@@ -76,9 +77,10 @@ public final class Node implements Work {
         StateFolder.severed(config.own().stateDir(), config.postgres().folders().dataDir())
                 .ifPresent(LOG::warn);
         config.alsoStartedByDebian().ifPresent(LOG::warn);
-        try (NodeLock lock = NodeLock.take(config.own().stateDir());
+        BooleanSupplier patience = VolumeLock.patience(stopping::get);
+        try (NodeLock lock = NodeLock.take(config.own().stateDir(), patience);
                 VolumeLock volume = VolumeLock.inAPod(
-                        config.postgres().folders().dataDir(), config.own().stateDir())) {
+                        config.postgres().folders().dataDir(), config.own().stateDir(), patience)) {
             LOG.debug("holding {} and {}", lock, volume);
             // To wait for the store is work, too: PostgreSQL may have been left running.
             begun.run();
@@ -211,6 +213,15 @@ public final class Node implements Work {
         closeRest();
         Optional.ofNullable(agent.get()).ifPresent(Agent::requestShutdown);
         waker.run();
+    }
+
+    @Override
+    public boolean keptTheLeaderKey() {
+        return Optional.ofNullable(agent.get())
+                .flatMap(ended -> ended.statusBoard().last())
+                .flatMap(pass -> pass.cluster().leader())
+                .filter(leader -> leader.name().equals(config.name()))
+                .isPresent();
     }
 
     @Override

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.StateFolder;
 
@@ -24,6 +25,11 @@ final class NodeLock implements AutoCloseable {
     }
 
     static NodeLock take(Path stateDir) throws ConfigException {
+        return take(stateDir, () -> false);
+    }
+
+    /** @param tryAgain is asked each time the lock is found taken */
+    static NodeLock take(Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
         Optional<String> obstacle = StateFolder.obstacle(stateDir);
         if (obstacle.isPresent()) {
             throw new ConfigException("regent.state_dir '" + stateDir + "' " + obstacle.get());
@@ -35,12 +41,14 @@ final class NodeLock implements AutoCloseable {
                         stateDir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
             FileChannel channel = FileChannel.open(file, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-            if (!isFree(channel)) {
-                channel.close();
-                throw new ConfigException("another agent is running with regent.state_dir " + stateDir
-                        + ": stop it, or give this one a folder of its own");
-            }
-            return new NodeLock(channel);
+            do {
+                if (isFree(channel)) {
+                    return new NodeLock(channel);
+                }
+            } while (tryAgain.getAsBoolean());
+            channel.close();
+            throw new ConfigException("another agent is running with regent.state_dir " + stateDir
+                    + ": stop it, or give this one a folder of its own");
         } catch (IOException e) {
             throw new ConfigException("regent.state_dir " + stateDir + " cannot be used: " + e);
         }

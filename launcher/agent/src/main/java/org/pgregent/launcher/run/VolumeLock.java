@@ -5,9 +5,15 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.StateFolder;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Keeps two pods from using one data folder. After a forced deletion the new pod starts while the old one still runs, and
@@ -27,14 +33,17 @@ final class VolumeLock implements AutoCloseable {
             data=$2
             runs() { { read -r pid <"$data/postmaster.pid"; } 2>/dev/null && [ "/proc/$pid/cwd" -ef "$data" ]; }
             exec 9<"$1"
-            runs || flock --exclusive --wait 3 --conflict-exit-code 75 9 || exit
+            runs || flock --exclusive --wait 1 --conflict-exit-code 75 9 || exit
             flock --shared 9 || exit
             echo locked
             read -r nothing
             while runs; do sleep 0.5; done
             """;
 
+    private static final Logger LOG = LoggerFactory.getLogger(VolumeLock.class);
     private static final int TAKEN = 75;
+    private static final Duration FORMER_POD_ENDS = Duration.ofSeconds(30);
+    private static final Duration POLL = Duration.ofMillis(50);
 
     private final Optional<Process> holder;
 
@@ -42,17 +51,54 @@ final class VolumeLock implements AutoCloseable {
         this.holder = holder;
     }
 
+    private static boolean isInAPod() {
+        return System.getenv("KUBERNETES_SERVICE_HOST") != null;
+    }
+
+    /**
+     * Pauses, and tells whether to try a lock again that was taken. In a pod the agent waits for the former pod's end. If it ended
+     * instead, the kubelet would start it again only after 10 s or more, and the cluster might have no primary meanwhile.
+     */
+    static BooleanSupplier patience(BooleanSupplier cancelled) {
+        long end = System.nanoTime() + FORMER_POD_ENDS.toNanos();
+        AtomicBoolean said = new AtomicBoolean();
+        return () -> {
+            if (!isInAPod() || cancelled.getAsBoolean() || System.nanoTime() - end > 0) {
+                return false;
+            }
+            if (!said.getAndSet(true)) {
+                LOG.info(
+                        "another container uses the volume: waiting up to {} s for its end",
+                        FORMER_POD_ENDS.toSeconds());
+            }
+            LockSupport.parkNanos(POLL.toNanos());
+            return true;
+        };
+    }
+
     /** Outside Kubernetes it locks nothing, because an open folder would keep a person from unmounting the disk. */
-    static VolumeLock inAPod(Path dataDir, Path stateDir) throws ConfigException {
-        if (System.getenv("KUBERNETES_SERVICE_HOST") == null) {
+    static VolumeLock inAPod(Path dataDir, Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
+        if (!isInAPod()) {
             return new VolumeLock(Optional.empty());
         }
         // A data folder that is no mount point may be renamed or deleted, and its lock with it.
-        return take(StateFolder.isMountPoint(dataDir) ? dataDir : stateDir, dataDir);
+        return take(StateFolder.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
     }
 
-    /** Waits up to 3 s for the lock on {@code folder}. */
-    static VolumeLock take(Path folder, Path dataDir) throws ConfigException {
+    /** @param tryAgain is asked after each second in which the lock on {@code folder} was taken */
+    static VolumeLock take(Path folder, Path dataDir, BooleanSupplier tryAgain) throws ConfigException {
+        do {
+            Optional<Process> shell = lockingShell(folder, dataDir);
+            if (shell.isPresent()) {
+                return new VolumeLock(shell);
+            }
+        } while (tryAgain.getAsBoolean());
+        throw new ConfigException("another container uses postgresql.data_dir " + dataDir
+                + ": this agent can start when that one has ended");
+    }
+
+    /** Empty if the lock is taken. */
+    private static Optional<Process> lockingShell(Path folder, Path dataDir) throws ConfigException {
         try {
             Process shell = new ProcessBuilder(
                             "setsid",
@@ -67,14 +113,13 @@ final class VolumeLock implements AutoCloseable {
                     .start();
             String answer = shell.inputReader(StandardCharsets.UTF_8).readLine();
             if ("locked".equals(answer)) {
-                return new VolumeLock(Optional.of(shell));
+                return Optional.of(shell);
             }
             shell.getOutputStream().close();
-            throw new ConfigException(
-                    shell.onExit().join().exitValue() == TAKEN
-                            ? "another container uses postgresql.data_dir " + dataDir
-                                    + ": this agent can start when that one has ended"
-                            : "cannot lock " + folder + ": " + answer);
+            if (shell.onExit().join().exitValue() == TAKEN) {
+                return Optional.empty();
+            }
+            throw new ConfigException("cannot lock " + folder + ": " + answer);
         } catch (IOException e) {
             throw new ConfigException("cannot lock " + folder + ": " + e.getMessage());
         }

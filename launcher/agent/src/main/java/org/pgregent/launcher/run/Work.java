@@ -17,4 +17,9 @@ public interface Work {
 
     /** Reads the configuration again. From any thread. */
     void reload();
+
+    /** After {@link #run}: whether the leader key still named this node at the last look. */
+    default boolean keptTheLeaderKey() {
+        return false;
+    }
 }

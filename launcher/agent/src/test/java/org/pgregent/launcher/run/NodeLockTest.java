@@ -50,6 +50,16 @@ class NodeLockTest {
     }
 
     @Test
+    void anAgentThatTriesAgainIsLetInWhenTheFirstHasEnded(@TempDir Path state) throws Exception {
+        NodeLock first = NodeLock.take(state);
+        NodeLock.take(state, () -> {
+                    first.close();
+                    return true;
+                })
+                .close();
+    }
+
+    @Test
     void aFolderThatCannotBeMadeIsSaidWithTheSettingAndTheRemedy(@TempDir Path folder) throws Exception {
         Path file = Files.createFile(folder.resolve("file"));
         assertThatThrownBy(() -> NodeLock.take(file.resolve("state")))

@@ -61,7 +61,7 @@ class KubernetesFaultsIT {
         node.run("kubectl delete pod --force " + primary);
     }
 
-    /** Without the kubelet the processes get no signal. */
+    /** Without the kubelet the processes get no signal. When it is back, the new pod starts before the former one has ended. */
     @Test
     void thePrimarysPodIsDeletedByForceAndItsProcessesLiveOn() throws Exception {
         node.order("stop kubelet");
@@ -72,6 +72,10 @@ class KubernetesFaultsIT {
         } finally {
             node.order("start kubelet");
         }
+        node.run("kubectl wait --for=condition=Ready --timeout=5m pod/" + primary);
+        assertThat(node.run("kubectl get pod " + primary + " -o jsonpath={..restartCount}"))
+                .as("restarts of the new pod, which waits for the volume")
+                .isEqualTo("0");
     }
 
     @Test
