@@ -47,6 +47,9 @@ final class ApiClient {
     /** An API server that has just started answers 401 or 403 until it has read its accounts and roles. */
     private static final Set<Integer> PASSING = Set.of(401, 403, 429);
 
+    /** Few, because the token of a pod that was deleted by force stays invalid, and its agent has 2 s to stop PostgreSQL cleanly. */
+    private static final int TRIES_WITH_401 = 4;
+
     /** @param unsure an earlier try got no clear answer and may have had its effect */
     private record Answer(int status, String body, boolean unsure) {
 
@@ -257,6 +260,7 @@ final class ApiClient {
         }
         boolean unsure = false;
         int failures = 0;
+        int unauthorized = 0;
         for (long pause = SECOND / 20; ; pause = Math.min(2 * pause, SECOND)) {
             // If this connection has gone silent, half of the time is left for another one.
             long patience = Math.min(
@@ -277,7 +281,8 @@ final class ApiClient {
                                 .filter(text -> text.matches("[0-9]{1,6}"))
                                 .map(text -> Long.parseLong(text) * SECOND)
                                 .orElse(0L));
-                if (!broken && !PASSING.contains(status) || wait + SECOND / 10 >= deadline.leftNanos()) {
+                boolean lockedOut = status == 401 && ++unauthorized == TRIES_WITH_401;
+                if (!broken && !PASSING.contains(status) || lockedOut || wait + SECOND / 10 >= deadline.leftNanos()) {
                     return new Answer(status, response.body(), unsure);
                 }
                 deadline.sleep(wait, STORE);

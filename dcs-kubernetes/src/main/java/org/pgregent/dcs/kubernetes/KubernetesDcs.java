@@ -65,6 +65,7 @@ final class KubernetesDcs implements Dcs {
                     + ANNOTATION_BYTES + "; shorten it");
         }
         Place place = layout.place(key);
+        layout.offered(place, value);
         DcsDeadline deadline = DcsDeadline.in(timeout);
         if (lease.isEmpty()) {
             return write(place, value, expect, Optional.empty(), deadline);

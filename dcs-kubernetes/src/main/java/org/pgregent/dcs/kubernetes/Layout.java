@@ -29,6 +29,9 @@ interface Layout {
     /** Hears of each state that a read or a write returns, unless a later one is known. */
     default void seen(ApiObject object) {}
 
+    /** Hears of each value that this process wants to write, also if that fails. */
+    default void offered(Place place, byte[] value) {}
+
     /** Adds what the object needs apart from its keys. */
     default void complete(String folder, Edit edit) throws DcsRefusedException {
         edit.labels().putAll(labels(folder));

@@ -19,6 +19,7 @@ final class PatroniLayout implements Layout {
     static final String SPARED = "control-plane.alpha.kubernetes.io/leader";
 
     private static final String MEMBERS = "/members/";
+    private static final String OPTIME = "optime";
     private static final Pattern KEY = Pattern.compile(
             "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover)|(.*)/members/[^/]+");
 
@@ -26,6 +27,9 @@ final class PatroniLayout implements Layout {
     private final OwnPod pod;
     private final Duration usualTtl;
     private final Map<ObjectName, String> holders = new ConcurrentHashMap<>();
+
+    /** By this agent's member key, its PostgreSQL was primary and takes no writes any more. */
+    private volatile boolean demoted;
 
     PatroniLayout(KubernetesSettings settings, OwnPod pod, Duration usualTtl) {
         this.settings = settings;
@@ -90,7 +94,7 @@ final class PatroniLayout implements Layout {
                         folder + "/status",
                         lock,
                         "status",
-                        List.of("optime", "slots", "retain_slots", "regent_timeline"),
+                        List.of(OPTIME, "slots", "retain_slots", "regent_timeline"),
                         Set.of(),
                         false),
                 new Place(folder + "/failsafe", lock, "failsafe"),
@@ -124,6 +128,13 @@ final class PatroniLayout implements Layout {
     }
 
     @Override
+    public void offered(Place place, byte[] value) {
+        if (place.object().equals(pod.name())) {
+            demoted = PodPlace.isDemoted(value);
+        }
+    }
+
+    @Override
     public void complete(String folder, Edit edit) throws DcsRefusedException {
         ObjectName name = edit.before().name();
         String owner = edit.labels().getOrDefault(settings.labels().scope(), scope(folder));
@@ -136,6 +147,21 @@ final class PatroniLayout implements Layout {
         if (name.resource() == ObjectName.Resource.ENDPOINTS && !name.equals(lock(folder))) {
             edit.annotations().putIfAbsent(SPARED, "{}");
         }
+        if (settings.useEndpoints() && name.equals(lock(folder)) && isLastPosition(edit)) {
+            edit.fields().putNull("subsets");
+        }
+    }
+
+    /**
+     * Whether this is the write by which a leader records its last position before it releases the lock. That write takes the address
+     * away already. While Endpoints have an address, each write to them costs kube-proxy an update, and after two updates it waits a
+     * second: the next leader's address must not be the third. If the leader goes on after all, its next renewal brings the address back.
+     */
+    private boolean isLastPosition(Edit edit) {
+        Map<String, String> before = edit.before().annotations();
+        return demoted
+                && pod.name().name().equals(before.get(LockPlace.HOLDER))
+                && !Objects.equals(before.get(OPTIME), edit.annotations().get(OPTIME));
     }
 
     /** Patroni protects SCOPE-config by a Service, and tools look for it. */

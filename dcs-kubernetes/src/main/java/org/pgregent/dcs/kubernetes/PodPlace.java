@@ -50,6 +50,10 @@ final class PodPlace extends Place {
         names.bootstrap().keySet().forEach(edit.labels()::remove);
     }
 
+    static boolean isDemoted(byte[] member) {
+        return field(member, "role").equals("demoted");
+    }
+
     private void label(Edit edit, String configured, String usual) {
         edit.labels().put(names.role(), configured);
         names.temporaryRole().ifPresent(name -> edit.labels().put(name, usual));

@@ -55,6 +55,15 @@ abstract class KubernetesFaults extends TwoPods {
     }
 
     @Test
+    void anInvalidTokenDoesNotUseUpTheTimeOfACall() {
+        front.keepFailing("GET.*", 401);
+        assertThatThrownBy(() -> read(n1, leader))
+                .isInstanceOf(DcsUnavailableException.class)
+                .hasMessageContaining("401");
+        assertThat(front.calls("GET.*")).hasSize(4);
+    }
+
+    @Test
     void aRenewalWhoseAnswerIsLostSucceeds() throws Exception {
         Lease lease = lead(n1, name1);
         front.loseAnswer("PATCH.*");

@@ -49,6 +49,38 @@ class KubernetesLayoutIT extends KubernetesFaults {
                 .doesNotContain(name1);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theLastPositionOfADemotedLeaderTakesTheAddressAway(boolean podDeleted) throws Exception {
+        Lease lease = lead(n1, name1);
+        publish(n1, lease, "primary", "stopping");
+        put(n1, "status", "{'optime':1}", Expect.anything());
+        assertThat(server.get(lock).has("subsets")).as("while before_stop runs").isTrue();
+        if (podDeleted) {
+            server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
+            assertThatThrownBy(() -> publish(n1, lease, "demoted", "stopped")).hasMessageContaining("there is no pod");
+        } else {
+            publish(n1, lease, "demoted", "stopped");
+        }
+
+        put(n1, "status", "{'optime':2}", Expect.anything());
+
+        assertThat(server.get(lock).has("subsets")).isFalse();
+        assertThat(read(n2, leader).orElseThrow().text()).isEqualTo(name1);
+        assertThat(n1.renew(lease, CALL)).isTrue();
+        assertThat(server.get(lock).path("subsets").toString())
+                .as("the leader goes on after all")
+                .contains("10.1.0.1");
+    }
+
+    @Test
+    void aDemotedMemberLeavesTheAddressOfAnotherLeader() throws Exception {
+        publish(n1, n1.grant(LASTING, CALL), "demoted", "stopped");
+        lead(n2, name2);
+        put(n1, "status", "{'optime':2}", Expect.anything());
+        assertThat(server.get(lock).path("subsets").toString()).contains("10.1.0.2");
+    }
+
     @Test
     void patronisLockLastsItsTtlFromTheFirstLookAndWakesAtItsEnd() throws Exception {
         create("", "'leader':'other','ttl':'2','renewTime':'2001-01-01T00:00:00+00:00'");
