@@ -4,6 +4,7 @@ import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.IntStream;
 import org.pgregent.bundle.kubernetes.RowWriter.Ack;
 
@@ -27,25 +28,34 @@ public final class KubernetesFigures {
             Pods pods = Pods.of(node, "pg");
             pods.awaitHealthy();
             pods.sql(RowWriter.TABLE);
-            if (arguments[1].equals("async")) {
+            if (arguments[1].startsWith("async")) {
+                String timers = arguments[1].equals("async-1s") ? " -s ttl=20 -s loop_wait=1 -s retry_timeout=5" : "";
                 node.run("kubectl exec pg-0 -- " + (arguments[0].equals("patroni") ? "patronictl" : "regentctl")
-                        + " edit-config --force -s synchronous_mode=false -s ttl=20 -s loop_wait=1 -s retry_timeout=5");
+                        + " edit-config --force -s synchronous_mode=false" + timers);
                 node.await("asynchronous mode", () -> !isSynchronous(pods));
             }
-            measure("pod deleted", rounds, pods, pod -> node.run("kubectl delete pod --wait=false " + pod));
-            measure(
-                    "pod deleted by force",
-                    rounds,
-                    pods,
-                    pod -> node.run("kubectl delete pod --force --wait=false " + pod));
-            measure("container killed", rounds, pods, pod -> node.order("kill " + pod));
+            for (String fault : arguments[3].split(",", -1)) {
+                measure(fault, rounds, pods, fault(fault, node));
+            }
         }
+    }
+
+    private static Fault fault(String name, KubernetesNode node) {
+        return switch (name) {
+            case "deleted" -> pod -> node.run("kubectl delete pod --wait=false " + pod);
+            case "forced" -> pod -> node.run("kubectl delete pod --force --wait=false " + pod);
+            case "killed" -> pod -> node.order("kill " + pod);
+            default ->
+                throw new IllegalArgumentException(
+                        "there is no fault '" + name + "'; choose deleted, forced or killed");
+        };
     }
 
     private static void measure(String name, int rounds, Pods pods, Fault fault) throws Exception {
         boolean synchronous = isSynchronous(pods);
         double[] seconds = new double[rounds];
         for (int round = 0; round < rounds; round++) {
+            awaitRest(pods);
             String primary = pods.primary();
             try (RowWriter writer = new RowWriter(pods, pods.service(), true)) {
                 pods.node().await("writes", () -> writer.acks().size() > 100);
@@ -76,6 +86,20 @@ public final class KubernetesFigures {
         double median = (seconds[rounds / 2] + seconds[(rounds - 1) / 2]) / 2;
         System.out.printf(
                 Locale.ROOT, "%s: median %.2f s (%.2f to %.2f)%n", name, median, seconds[0], seconds[rounds - 1]);
+    }
+
+    /**
+     * A round must not depend on the one before it. After a forced deletion the replicas may be bound by failsafe mode for one ttl. And
+     * kubelet, kube-proxy and the agents each work at a fixed pace, so the fault comes at a random moment.
+     */
+    private static void awaitRest(Pods pods) throws Exception {
+        for (String address : pods.addresses().values()) {
+            String status = "curl -sm 5 --noproxy '*' " + address + ":8008/patroni";
+            pods.node().await("the end of failsafe mode", () -> !pods.node()
+                    .run(status)
+                    .contains("failsafe_mode_is_active"));
+        }
+        Thread.sleep(ThreadLocalRandom.current().nextLong(1000, 6000));
     }
 
     private static boolean isSynchronous(Pods pods) throws Exception {
