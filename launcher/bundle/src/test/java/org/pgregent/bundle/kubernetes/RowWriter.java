@@ -24,6 +24,9 @@ final class RowWriter implements AutoCloseable {
     private static final String INSERT =
             "insert into acks default values returning id, inet_server_addr() || ' ' || pg_postmaster_start_time()";
 
+    /** About two seconds. */
+    private static final int REFUSALS_MAX = 100;
+
     private final Queue<Ack> acks = new ConcurrentLinkedQueue<>();
     private final Pods pods;
     private final String address;
@@ -59,14 +62,15 @@ final class RowWriter implements AutoCloseable {
             if (!synchronous) {
                 statement.execute("set synchronous_commit = off");
             }
+            int refusals = 0;
             while (!stopped) {
                 long sent = System.nanoTime();
                 try (ResultSet row = statement.executeQuery(INSERT)) {
                     row.next();
                     acks.add(new Ack(row.getString(1), row.getString(2), sent, System.nanoTime()));
                 } catch (SQLException refused) {
-                    // A session on a standby can write as soon as that is promoted.
-                    if (!"25006".equals(refused.getSQLState())) {
+                    // A session on a standby can write as soon as that is promoted. But it may never be.
+                    if (!"25006".equals(refused.getSQLState()) || ++refusals > REFUSALS_MAX) {
                         throw refused;
                     }
                 }
