@@ -60,7 +60,7 @@ class KubernetesPageIT {
         pods.awaitHealthy();
         assertThat(node.run("kubectl logs pg-0")).contains("changed the mode of the data folder");
         node.run("kubectl debug pg-0 --copy-to=twin --set-image=postgres=localhost/pgregent:dev --profile=restricted");
-        node.await("the refusal", () -> node.run("kubectl logs twin").contains("another container uses"));
+        node.await("the refusal", () -> node.run("kubectl logs twin").contains("this agent can start when"));
         node.run("kubectl delete pod twin");
     }
 
