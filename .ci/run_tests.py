@@ -36,7 +36,8 @@ WAITS = ("org.pgregent.dcs.testkit.WaitRanOut", "java.util.concurrent.TimeoutExc
 STOOD_STILL_SECONDS = 2.0
 RUNS_MAX = 3
 CLASS_MINUTES_MAX = 20
-GATE_MINUTES = 15
+GATE_MINUTES = 20
+SUITES = ["gate", "long", "bad-days", "versions", "containers", "kubernetes"]
 
 # Debian 12 has version 15. Every change is also tested with the newest version, and with the others if --all is given.
 NEWEST_POSTGRES = [18]
@@ -66,7 +67,7 @@ class StallWatch(threading.Thread):
 
 
 class TestClass:
-    postgres = None  # the major version it runs on, and the folder of its programs; None: this machine's own
+    version = postgres = None  # the major version that it runs on and its bin directory; None for this machine's own
 
     def __init__(self, file):
         self.module, path = file.split("/src/test/java/")
@@ -75,10 +76,25 @@ class TestClass:
         with open(os.path.join(ROOT, file), encoding="utf-8") as text:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
-        self.is_long = '@Tag("long")' in source
+        self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
         # A whole Kubernetes needs the machine for itself: beside other classes it would exceed CLASS_MINUTES_MAX.
         self.runs_alone = "KubernetesNode.start()" in source
         self.needs_kubernetes = "Kubernetes" in self.simple
+
+    @property
+    def suite(self):
+        """Each class belongs to exactly one of SUITES, so that running them one by one equals --all."""
+        if self.postgres:
+            return "gate" if self.version in NEWEST_POSTGRES and not self.is_long else "versions"
+        if not self.is_long:
+            return "gate"
+        if self.simple.endswith("BadDaysIT"):
+            return "bad-days"
+        if self.needs_kubernetes:
+            return "kubernetes"
+        if "InContainers" in self.simple or self.simple == "BareMachineIT":
+            return "containers"
+        return "versions" if self.simple == "PostgresVersionsIT" else "long"
 
 
 def integration_tests():
@@ -103,7 +119,7 @@ def on_other_versions(tests, versions, notes):
         for test in tests:
             if test.module == "pg-adapter":
                 again = copy.copy(test)
-                again.postgres = asked.stdout.strip()
+                again.version, again.postgres = version, asked.stdout.strip()
                 again.simple = f"{test.simple}-on-{version}"
                 found.append(again)
     return found
@@ -120,10 +136,14 @@ def with_kubernetes(tests, notes):
     return [test for test in tests if not test.needs_kubernetes]
 
 
-def chosen(names, everything):
+def in_suites(suites, notes):
     tests = integration_tests()
-    if not names:
-        return [test for test in tests if everything or not test.is_long]
+    versions = NEWEST_POSTGRES + OTHER_POSTGRES if "versions" in suites else NEWEST_POSTGRES if "gate" in suites else []
+    return [test for test in tests + on_other_versions(tests, versions, notes) if test.suite in suites]
+
+
+def named(names):
+    tests = integration_tests()
     unknown = [name for name in names if name not in {test.simple for test in tests}]
     if unknown:
         known = " ".join(sorted(test.simple for test in tests))
@@ -134,7 +154,7 @@ def chosen(names, everything):
 
 def build(only_build):
     command = ["mvn", "-B", "-ntp", "-T", "2", "-Pdeb"]
-    # For single classes, skips all other checks.
+    # Unit tests and static checks belong to the suite "gate".
     command += ["package", "-DskipTests"] if only_build else ["verify"]
     return subprocess.run(command, cwd=ROOT, check=False).returncode
 
@@ -276,16 +296,18 @@ def surefire(since):
 def main():
     parser = argparse.ArgumentParser(prog="bin/test", add_help=False)
     parser.add_argument("--all", action="store_true")
+    parser.add_argument("--suite", action="append", choices=SUITES)
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 2))
     parser.add_argument("--no-build", action="store_true")
     parser.add_argument("names", nargs="*")
     wanted = parser.parse_args()
     began, since = time.monotonic(), time.time()
     stalls = StallWatch()
-    tests = chosen(wanted.names, wanted.all)
+    suites = SUITES if wanted.all else wanted.suite or ([] if wanted.names else ["gate"])
+    tests = named(wanted.names)
     if not wanted.no_build:
-        code = build(bool(wanted.names))
-        if code and wanted.names:
+        code = build("gate" not in suites)
+        if code and "gate" not in suites:
             sys.exit(code)
     else:
         code = 0
@@ -299,8 +321,7 @@ def main():
         print("\nbin/test: the build failed, see above; no integration test was run", flush=True)
         failed = max(failed, 1)
     else:
-        if not wanted.names:
-            tests += on_other_versions(tests, NEWEST_POSTGRES + (OTHER_POSTGRES if wanted.all else []), notes)
+        tests += [test for test in in_suites(suites, notes) if test.simple not in wanted.names]
         tests = with_kubernetes(tests, notes)
         tests.sort(key=slowest_first)
         shutil.rmtree(os.path.join(ROOT, "target", "it"), ignore_errors=True)
@@ -339,7 +360,7 @@ def main():
         print("\n" + "\n".join(sorted(set(notes))))
     minutes = (time.monotonic() - began) / 60
     print(f"\nbuilt in {(built - began) / 60:.1f} min, all in {minutes:.1f} min")
-    if minutes > GATE_MINUTES and not wanted.all:
+    if minutes > GATE_MINUTES and suites == ["gate"]:
         print(f"bin/test: more than {GATE_MINUTES} minutes. Make the slowest faster, or give a class @Tag(\"long\")")
     # Starts a new line, because Maven may have left an escape sequence without a line end.
     print(f"\n{total - failed - skipped} passed, {failed} failed, {skipped} skipped")
