@@ -60,6 +60,7 @@ public final class Agent implements AutoCloseable {
     private final Decider decider;
     private final StatusBoard board = new StatusBoard();
     private final ConfigWarnings warnings = new ConfigWarnings();
+    private final StallWarnings stalls = new StallWarnings();
     private final OrderBoard orders;
     private final ClusterReader clusterReader;
     private final NodeReader nodeReader;
@@ -197,6 +198,7 @@ public final class Agent implements AutoCloseable {
         guard.extend(node.guard());
         boolean changed = board.show(pass);
         log(decision, cluster, changed);
+        stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
         memory = decision.memory();
         boolean done = effects.run(decision.action(), new Effects.Context(cluster, settings, config, budget));
         publish(cluster, node, decision, done, budget);

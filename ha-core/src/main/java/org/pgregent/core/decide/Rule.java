@@ -19,6 +19,11 @@ public record Rule(String sentence, boolean inPause, Function<Situation, Optiona
         return new Rule(sentence, false, applies);
     }
 
+    /** Gives a {@linkplain Decision#remedy remedy} to all decisions of a rule that can wait or retry indefinitely. */
+    public Rule withRemedy(String text) {
+        return new Rule(sentence, inPause, s -> applies.apply(s).map(decision -> decision.withRemedy(text)));
+    }
+
     Optional<Decision> decide(Situation s) {
         return inPause || !s.paused() ? applies.apply(s) : Optional.empty();
     }

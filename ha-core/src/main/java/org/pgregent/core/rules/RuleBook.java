@@ -85,15 +85,18 @@ public final class RuleBook {
             chapter(
                     "The data folder",
                     always -> true,
-                    rule("a data folder that cannot be used is left alone", Bootstrap::unusableDataDir),
+                    rule("a data folder that cannot be used is left alone", Bootstrap::unusableDataDir)
+                            .withRemedy(Remedies.DATA_DIRECTORY),
                     rule("an empty initialize key is deleted if no node works on it", Bootstrap::idleClaim)
                             .notInPause(),
-                    rule("an empty data folder: make a new cluster, or copy from a member", Bootstrap::emptyDataDir),
+                    rule("an empty data folder: make a new cluster, or copy from a member", Bootstrap::emptyDataDir)
+                            .withRemedy(Remedies.BOOTSTRAP),
                     rule("after initdb: write the initialize key and take the lead", Bootstrap::afterInitDb)
                             .notInPause(),
                     rule(
                                     "the initialize key is missing: a node that belonged to the cluster writes it again",
                                     Registration::registerAgain)
+                            .withRemedy(Remedies.REGISTRATION)
                             .notInPause()),
             chapter(
                     "The store does not answer",
@@ -102,7 +105,8 @@ public final class RuleBook {
                     rule(
                             "a replica moves its slots as the accepted primary says",
                             FailsafeMember::slotsWithoutTheStore),
-                    rule("a leader goes on until its lease ends; others wait", Recovery::storeAway)),
+                    rule("a leader goes on until its lease ends; others wait", Recovery::storeAway)
+                            .withRemedy(Remedies.DCS)),
             chapter(
                     "PostgreSQL is down, starting, or needs a restart",
                     always -> true,
@@ -112,10 +116,14 @@ public final class RuleBook {
                     rule(
                                     "the leader's PostgreSQL is down or silent: restart it, or give up the lead",
                                     RestartAsLeader::comeBack)
+                            .withRemedy(Remedies.LEADER_START)
                             .notInPause(),
-                    rule("while PostgreSQL starts, wait for it", Recovery::starting),
-                    rule("another node leads: start as its replica, after pg_rewind if needed", Recovery::rejoin),
-                    rule("no node leads: start as a replica, to take part in the race", Recovery::startForTheRace),
+                    rule("while PostgreSQL starts, wait for it", Recovery::starting)
+                            .withRemedy(Remedies.STANDBY_START),
+                    rule("another node leads: start as its replica, after pg_rewind if needed", Recovery::rejoin)
+                            .withRemedy(Remedies.STANDBY_START),
+                    rule("no node leads: start as a replica, to take part in the race", Recovery::startForTheRace)
+                            .withRemedy(Remedies.STANDBY_START),
                     rule(
                                     "replay has paused for lack of max_connections or the like: restart with more",
                                     Restarts::forReplay)
@@ -124,23 +132,25 @@ public final class RuleBook {
                     "Failsafe mode: another node may be primary without the leader key",
                     always -> true,
                     rule(
-                            "a replica that accepted a primary, or is not in the failsafe key, does not lead",
-                            FailsafeMember::standBack)),
+                                    "a replica that accepted a primary, or is not in the failsafe key, does not lead",
+                                    FailsafeMember::standBack)
+                            .withRemedy(Remedies.FAILSAFE)),
             chapter(
                     "This node leads",
                     Situation::iLead,
-                    rule("a replica that holds the leader key is promoted", Promotion::promote),
+                    rule("a replica that holds the leader key is promoted", Promotion::promote)
+                            .withRemedy(Remedies.PROMOTION),
                     rule("a new primary writes the keys that the store lacks, and a checkpoint", Promotion::fillIn),
                     rule("a switchover or failover was ordered: hand over", Handover::requested)),
             chapter(
                     "No node leads",
                     Situation::nobodyLeads,
                     rule("a running primary takes the leader key", Election::primaryWithoutLeader),
-                    rule("some replicas may not race", Election::notAllowed),
-                    rule(
-                            "a switchover or failover was ordered: its candidate takes the leader key",
-                            Candidacy::ordered),
+                    rule("some replicas may not race", Election::notAllowed).withRemedy(Remedies.ELECTION),
+                    rule("a switchover or failover was ordered: its candidate takes the leader key", Candidacy::ordered)
+                            .withRemedy(Remedies.ELECTION),
                     rule("the most advanced replica takes the leader key", Election::race)
+                            .withRemedy(Remedies.ELECTION)
                             .notInPause()),
             chapter(
                     "Another node leads",
@@ -159,7 +169,8 @@ public final class RuleBook {
                     rule("a changed configuration is applied", Maintenance::configuration),
                     rule("replication slots are created, moved and dropped", Maintenance::slots),
                     rule("a scheduled switchover is waited for", Handover::awaiting),
-                    rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby),
+                    rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby)
+                            .withRemedy(Remedies.STRICT),
                     rule("nothing to do", Maintenance::nothing)));
 
     /** All of them, each with its chapter's condition. */

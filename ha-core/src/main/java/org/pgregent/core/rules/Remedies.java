@@ -1,0 +1,38 @@
+package org.pgregent.core.rules;
+
+/** What an operator can do about a wait that has lasted for a minute. The warning has the cause in front of these sentences. */
+final class Remedies {
+
+    private static final String SERVER_LOG =
+            "Check PostgreSQL's log (postmaster.log in the agent's state directory, unless logging_collector is on).";
+
+    static final String DATA_DIRECTORY =
+            "Check postgresql.data_dir: the directory must be empty or a data directory, and belong to the agent's user.";
+
+    static final String BOOTSTRAP =
+            "Check with 'regentctl list' that a leader is running, and that its pg_hba.conf admits replication connections from this node.";
+
+    static final String REGISTRATION =
+            "Check scope, namespace and the address of the DCS. If they are correct, start the agent of the former primary.";
+
+    static final String DCS =
+            "Check that a majority of the DCS servers is running and can be reached from this node. There is no failover until then.";
+
+    static final String LEADER_START = SERVER_LOG + " To promote a standby instead, run 'regentctl failover'.";
+
+    static final String STANDBY_START = SERVER_LOG
+            + " If replay makes no progress and the leader is healthy, replace this node's data with 'regentctl reinit'.";
+
+    static final String FAILSAFE =
+            "Start a member of the /failsafe key. If the former primary is certainly down, you can delete that key instead.";
+
+    static final String PROMOTION = SERVER_LOG + " To let another member lead, stop this agent.";
+
+    static final String ELECTION =
+            "Run 'regentctl explain' to see why each member cannot lead. Start the missing members, or run 'regentctl failover' and accept the loss of what the candidate lacks.";
+
+    static final String STRICT =
+            "Start a standby, or allow commits without one: regentctl edit-config -s synchronous_mode_strict=false";
+
+    private Remedies() {}
+}
