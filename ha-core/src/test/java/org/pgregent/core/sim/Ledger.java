@@ -196,7 +196,6 @@ final class Ledger {
         if (cluster.operator().isPausedForAll() && !cluster.orders().named(node)) {
             cluster.violated(Invariant.PAUSE_PROMOTES_NOBODY, node.name() + " is being promoted in pause");
         }
-        passesOver(node);
         if (next <= timelineRecorded) {
             cluster.violated(
                     Invariant.TIMELINE_FORWARD,
@@ -392,8 +391,11 @@ final class Ledger {
         }
     }
 
-    /** Checks a promotion: no other replica may have been reachable and ahead on the same history for the last seconds. */
-    private void passesOver(SimNode node) {
+    /**
+     * No other replica may have been reachable and ahead on the same history for the last seconds. This is checked at the decision,
+     * because an agent that freezes afterwards cannot take account of what happens meanwhile.
+     */
+    void promotionDecided(SimNode node) {
         PgServer pg = node.postgres();
         long now = cluster.scheduler().now();
         if (!hadLeader

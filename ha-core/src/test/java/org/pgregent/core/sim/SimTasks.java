@@ -13,6 +13,9 @@ final class SimTasks extends SimPort implements Tasks {
     @Override
     public Handle run(String name, Runnable body) {
         requireAlive();
+        if (name.equals("PROMOTE")) {
+            cluster.ledger().promotionDecided(node);
+        }
         SimThread thread = process.start(name, () -> {
             scheduler.current().sleep(1 + chance.nextLong(300_000L));
             if (name.equals("PROMOTE") || name.equals("START_PRIMARY") || name.equals("RESTART_PRIMARY")) {
