@@ -15,8 +15,9 @@ import org.pgregent.core.port.Failsafe;
 class FailsafeTest {
 
     private static final long SECOND = 1_000_000_000L;
-    private static final long SEED = 2_000_001;
-    private static final Setup USUAL = Setup.quiet(SEED, 30, 2, 5, 0);
+    private static final long SEED = 1;
+    private static final String MODE = "off,failsafe";
+    private static final Setup USUAL = Setup.quiet(SEED, MODE, 30, 2, 5, 0);
 
     private SimCluster cluster;
     private SimNode leader;
@@ -35,7 +36,7 @@ class FailsafeTest {
         "90,30,30,0"
     })
     void anOutageCostsNoWrite(int ttl, int loopWait, int retryTimeout, int slack) {
-        play(Setup.quiet(SEED, ttl, loopWait, retryTimeout, slack), Mutant.NONE, () -> {
+        play(Setup.quiet(SEED, MODE, ttl, loopWait, retryTimeout, slack), Mutant.NONE, () -> {
             // From here on the end of any PostgreSQL breaks an invariant.
             cluster.ledger().settled();
             int outage = Math.max(40, 2 * ttl);
@@ -117,7 +118,7 @@ class FailsafeTest {
 
     @Test
     void aMemberOfSyncStaysInTheKey() {
-        Setup strict = Setup.quiet(3_000_003, 30, 2, 5, 0);
+        Setup strict = Setup.quiet(SEED, "on,strict,failsafe", 30, 2, 5, 0);
         play(strict, Mutant.NONE, () -> {
             for (SimNode replica : replicas) {
                 replica.crashMachine();
@@ -158,7 +159,7 @@ class FailsafeTest {
     /** With a ttl of 4 s, a slow write of the member key and a full sleep after it left no time for a round. */
     @Test
     void aSlowPassShortensTheSleepAfterIt() {
-        assertThat(SimulationTest.of(2_000_461).run().violation()).isEmpty();
+        assertThat(SimulationTest.of(2_000_461).mode(MODE).run().violation()).isEmpty();
     }
 
     private void leadWithoutTheKey() {

@@ -293,7 +293,6 @@ final class Faults {
     private void slowNetwork(long until) {
         cluster.trace().add("net", "FAULT slow");
         cluster.network().slow(until);
-        cluster.liveness().troubledUntil(until + 3 * SECOND);
         networkChanges(until + 3 * SECOND);
     }
 

@@ -45,7 +45,7 @@ final class Liveness {
         cluster.scheduler().at(nanos, this::disturbed);
     }
 
-    /** Until then everything may take long, for example because the network or a promotion is slow. */
+    /** Until then everything may take long, for example because a promotion is slow. */
     void troubledUntil(long nanos) {
         disturbed();
         troubledUntil = Math.max(troubledUntil, nanos);
@@ -54,8 +54,7 @@ final class Liveness {
     void check() {
         long now = cluster.scheduler().now();
         List<SimNode> living = cluster.nodes().stream().filter(this::isLiving).toList();
-        boolean excused = 2 * living.size() <= cluster.nodes().size()
-                || !cluster.ledger().hadLeader()
+        boolean excused = !cluster.ledger().hadLeader()
                 || cluster.operator().isPaused()
                 || cluster.store().isOut()
                 || cluster.store().isElecting()

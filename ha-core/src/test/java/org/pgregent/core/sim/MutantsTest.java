@@ -47,8 +47,7 @@ class MutantsTest {
             Map.entry("sync-copy", 1_000_038),
             Map.entry("sync-last-check", 1_000_121),
             Map.entry("sync-never-empty", 1_000_014),
-            Map.entry("sync-gate-restart", 1_000_014),
-            Map.entry("sync-map", 3_000_001));
+            Map.entry("sync-gate-restart", 1_000_014));
 
     @TestFactory
     Stream<DynamicTest> isFound() {
@@ -57,14 +56,28 @@ class MutantsTest {
                 .map(mutant -> DynamicTest.dynamicTest(mutant.name() + ": " + mutant.mistake(), () -> find(mutant)));
     }
 
+    /** The mode in which the mistake matters. */
+    private static String modeFor(Mutant mutant) {
+        return switch (mutant.name()) {
+            case "sync-map" -> "synchronous,failsafe";
+            case "sync-members" -> "on,no-failsafe";
+            case "sync-votes", "sync-outsider" -> "quorum,no-failsafe";
+            case "sync-never-empty", "sync-gate-restart", "sync-gate-promotion", "sync-new-line" ->
+                "strict,no-failsafe";
+            default ->
+                mutant.name().startsWith("sync-")
+                        ? "synchronous,no-failsafe"
+                        : FailsafeMutants.all().contains(mutant) ? "off,failsafe" : Mode.PLAIN;
+        };
+    }
+
     private static void find(Mutant mutant) {
         TreeSet<String> others = new TreeSet<>();
-        int first = FIRST_SEEDS.getOrDefault(
-                mutant.name(),
-                FailsafeMutants.FIRST_SEEDS.getOrDefault(
-                        mutant.name(), mutant.name().startsWith("sync-") ? 1_000_001 : 1));
-        Optional<Simulation.Result> found = new Runs(
-                        2, seed -> SimulationTest.of(seed).with(mutant).run())
+        int first = FIRST_SEEDS.getOrDefault(mutant.name(), FailsafeMutants.FIRST_SEEDS.getOrDefault(mutant.name(), 1));
+        Optional<Simulation.Result> found = new Runs(2, seed -> SimulationTest.of(seed)
+                        .mode(modeFor(mutant))
+                        .with(mutant)
+                        .run())
                 .untilFirst(first, SEEDS_MAX, mutant::isFoundIn, result -> result.violation()
                         .map(Violation::invariant)
                         .ifPresent(others::add));

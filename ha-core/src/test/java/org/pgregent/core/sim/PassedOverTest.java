@@ -46,14 +46,15 @@ class PassedOverTest {
                 "",
                 (node, ports) -> Wrappers.changing(ports, "promote", (real, args, call) -> {
                     passedOver.postgres().silentUntil = 0;
-                    node.process().orElseThrow().freezeUntil(in(10));
+                    cluster.faults().freeze(node, in(10), "");
                     return call.call();
                 })));
         cluster.network().cut(leader.index(), winner.index(), in(3));
         cluster.scheduler().runUntil(in(2));
         leader.crashMachine();
         passedOver.postgres().silentUntil = in(600);
-        assertThat(passedOver.postgres().wal.lsn()).isGreaterThan(winner.postgres().wal.lsn());
+        assertThat(passedOver.postgres().wal.lsn())
+                .isGreaterThan(winner.postgres().wal.lsn());
 
         runUntil(() -> cluster.primary().isPresent());
 

@@ -10,6 +10,7 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Tags;
 
 /**
@@ -24,6 +25,7 @@ import org.pgregent.core.model.Tags;
  */
 record Setup(
         long seed,
+        Mode mode,
         int nodes,
         Duration ttl,
         Duration loopWait,
@@ -61,7 +63,7 @@ record Setup(
         faults = Collections.unmodifiableSet(faults.isEmpty() ? EnumSet.noneOf(Fault.class) : EnumSet.copyOf(faults));
     }
 
-    static Setup draw(long seed, int nodes, Set<Fault> allowed) {
+    static Setup draw(long seed, Mode mode, int nodes, Set<Fault> allowed) {
         SplittableRandom chance = new SplittableRandom(seed * 31 + 7);
         int[] times = TIMES[chance.nextInt(TIMES.length)];
         SplittableRandom ranges = new SplittableRandom(seed * 53 + 23);
@@ -121,6 +123,7 @@ record Setup(
         int count = nodes > 0 ? nodes : drawn;
         return new Setup(
                 seed,
+                mode,
                 count,
                 Duration.ofSeconds(times[0]),
                 Duration.ofSeconds(times[1]),
@@ -132,7 +135,7 @@ record Setup(
                 Duration.ofSeconds(5 + chance.nextInt(40)),
                 chance.nextInt(6) == 0,
                 IntStream.range(0, count)
-                        .mapToObj(node -> tagged ? drawTags(node, ranges, isSynchronous(seed)) : Tags.NONE)
+                        .mapToObj(node -> tagged ? drawTags(node, ranges, mode.isSynchronous()) : Tags.NONE)
                         .toList(),
                 writesMuch ? LARGE_COMMIT : PgServer.RECORD_BYTES);
     }
@@ -166,8 +169,14 @@ record Setup(
 
     /** Three nodes without drawn faults, for tests that inject their own. Times are in seconds. */
     static Setup quiet(long seed, int ttl, int loopWait, int retryTimeout, int slack) {
+        return quiet(seed, Mode.PLAIN, ttl, loopWait, retryTimeout, slack);
+    }
+
+    /** @param mode as for {@link Mode#draw} */
+    static Setup quiet(long seed, String mode, int ttl, int loopWait, int retryTimeout, int slack) {
         return new Setup(
                 seed,
+                Mode.draw(seed, mode),
                 3,
                 Duration.ofSeconds(ttl),
                 Duration.ofSeconds(loopWait),
@@ -194,18 +203,12 @@ record Setup(
         return faults.isEmpty();
     }
 
-    /** The millions of a seed choose the modes, so that a new mode changes the course of no former seed. */
-    private static boolean isSynchronous(long seed) {
-        return (seed / 1_000_000 & 1) != 0;
-    }
-
     boolean isSynchronous() {
-        return isSynchronous(seed);
+        return mode.isSynchronous();
     }
 
-    /** Seeds from 2,000,000 to 3,999,999 run with {@code failsafe_mode}. */
     boolean failsafeMode() {
-        return (seed / 1_000_000 & 2) != 0;
+        return mode.failsafe();
     }
 
     /** In seconds. */
@@ -214,7 +217,7 @@ record Setup(
     }
 
     boolean isStrict() {
-        return isSynchronous() && seed % 3 == 0;
+        return mode.strict();
     }
 
     Duration raceBackoff() {
@@ -253,7 +256,7 @@ record Setup(
         all.put("slots", Map.of("barman", Map.of("type", "physical")));
         all.put("postgresql", postgresql);
         if (isSynchronous()) {
-            all.put("synchronous_mode", seed % 7 < 3 ? "on" : "quorum");
+            all.put("synchronous_mode", mode.synchronous() == SyncSettings.Mode.ON ? "on" : "quorum");
             all.put("synchronous_mode_strict", isStrict());
             all.put("primary_stop_timeout", stopTimeout());
         }

@@ -17,6 +17,7 @@ final class SimulateMain {
         private boolean hashes;
         private boolean machineFreeze;
         private int nodes;
+        private String mode = Mode.ANY;
         private int jobs = Runtime.getRuntime().availableProcessors();
         private int minutes = 10;
         private Mutant mutant = Mutant.NONE;
@@ -42,6 +43,7 @@ final class SimulateMain {
                 case "--seeds" -> options.seeds = number(args, ++i);
                 case "--seed" -> options.first = number(args, ++i);
                 case "--nodes" -> options.nodes = (int) number(args, ++i);
+                case "--mode" -> options.mode = ++i < args.length ? args[i] : "?";
                 case "--jobs" -> options.jobs = (int) number(args, ++i);
                 case "--minutes" -> options.minutes = (int) number(args, ++i);
                 case "--trace" -> options.trace = true;
@@ -54,6 +56,8 @@ final class SimulateMain {
         if (options.nodes != 0 && options.nodes != 3 && options.nodes != 5) {
             throw new IllegalArgumentException("--nodes is 3 or 5");
         }
+        // Refuses words that describe no mode before any simulation begins.
+        Mode.draw(options.first, options.mode);
         return options;
     }
 
@@ -144,6 +148,7 @@ final class SimulateMain {
     private static Simulation simulation(Options options, long seed) {
         return Simulation.of(seed)
                 .nodes(options.nodes)
+                .mode(options.mode)
                 .during(
                         options.machineFreeze ? java.util.EnumSet.allOf(Fault.class) : Fault.covered(),
                         Duration.ofMinutes(options.minutes))

@@ -62,6 +62,8 @@ final class Simulation {
                     .append(seed)
                     .append(" --seeds 1 --nodes ")
                     .append(setup.nodes())
+                    .append(" --mode ")
+                    .append(setup.mode())
                     .append(" --trace")
                     .toString();
         }
@@ -69,6 +71,7 @@ final class Simulation {
 
     private final long seed;
     private int nodes;
+    private String mode = Mode.ANY;
     private Set<Fault> faults = Fault.covered();
     private Duration faultTime = Duration.ofMinutes(10);
     private Optional<Duration> converges = Optional.empty();
@@ -87,6 +90,12 @@ final class Simulation {
     /** With zero, the seed draws three or five nodes. */
     Simulation nodes(int count) {
         nodes = count;
+        return this;
+    }
+
+    /** @param wanted as for {@link Mode#draw} */
+    Simulation mode(String wanted) {
+        mode = wanted;
         return this;
     }
 
@@ -117,7 +126,7 @@ final class Simulation {
     }
 
     Result run() {
-        Setup setup = Setup.draw(seed, nodes, faults);
+        Setup setup = Setup.draw(seed, Mode.draw(seed, mode), nodes, faults);
         SimCluster cluster = new SimCluster(setup, maker.orElse(mutant.agents()::apply), mutant, keepTrace);
         Optional<Violation> violation = Optional.empty();
         try {

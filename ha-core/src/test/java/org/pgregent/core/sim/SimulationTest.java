@@ -17,10 +17,10 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.rules.RuleBook;
 
-/** Runs the real agent through 500 seeds, each with ten minutes of faults. {@code bin/simulate} runs any number of seeds. */
+/** Runs the real agent through 600 seeds, each with ten minutes of faults. {@code bin/simulate} runs any number of seeds. */
 class SimulationTest {
 
-    private static final int SEEDS = 500;
+    private static final int SEEDS = 600;
     private static final int SAMPLE = 12;
 
     /** Rules that cannot make a decision in the simulator, each with its reason. */
@@ -56,19 +56,7 @@ class SimulationTest {
         assertThat(sums[4]).as("restarts that a person ordered").isGreaterThan(SEEDS);
         assertThat(sums[5]).as("fresh copies that a person ordered").isGreaterThan(SEEDS / 5);
         assertThat(sums[3]).as("those after which another led, of " + sums[2]).isGreaterThan(sums[2] * 9 / 10);
-        decided.addAll(rulesOfSeeds(1_000_001, 60));
-        decided.addAll(rulesOfSeeds(2_000_001, 40));
-        decided.addAll(rulesOfSeeds(3_000_001, 15));
         assertEveryRuleDecided(decided);
-    }
-
-    /** The millions choose synchronous mode, failsafe mode, or both. */
-    private static Set<String> rulesOfSeeds(long first, int count) {
-        Set<String> decided = new TreeSet<>();
-        Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run())
-                .untilFirstFailure(first, count, result -> decided.addAll(result.rules()));
-        assertThat(failed).as(() -> failed.orElseThrow().report(60)).isEmpty();
-        return decided;
     }
 
     private static void assertEveryRuleDecided(Set<String> decided) {

@@ -14,6 +14,7 @@ class SimulatorTest {
     private static Simulation toy(long seed, boolean careful, Set<Fault> faults) {
         return Simulation.of(seed)
                 .nodes(3)
+                .mode(Mode.PLAIN)
                 .during(faults, Duration.ofMinutes(5))
                 .running((local, ports) -> new ToyAgent(local, ports, careful));
     }

@@ -14,8 +14,7 @@ class SyncStoriesTest {
 
     private static final long SECOND = 1_000_000_000L;
 
-    /** Quorum mode, not strict. */
-    private static final Setup QUORUM = Setup.quiet(1_000_003, 30, 10, 10, 0);
+    private static final Setup QUORUM = Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0);
 
     private interface Story {
         void happen(SimCluster cluster, SimNode primary, List<SimNode> standbys);

@@ -11,8 +11,8 @@ class WipedStoreTest {
 
     private static final long SECOND = 1_000_000_000L;
 
-    private final SimCluster cluster =
-            new SimCluster(Setup.quiet(1_000_003, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
+    private final SimCluster cluster = new SimCluster(
+            Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
 
     @AfterEach
     void end() {

@@ -1,0 +1,55 @@
+package org.pgregent.core.sim;
+
+import java.util.List;
+import java.util.Locale;
+import java.util.SplittableRandom;
+import java.util.stream.Stream;
+import org.pgregent.core.model.SyncSettings;
+
+/** The values of {@code synchronous_mode}, {@code synchronous_mode_strict} and {@code failsafe_mode} with which a cluster begins. */
+record Mode(SyncSettings.Mode synchronous, boolean strict, boolean failsafe) {
+
+    static final String ANY = "";
+    static final String PLAIN = "off,no-failsafe";
+
+    /**
+     * @param wanted what the mode must be, such as {@code quorum,strict}; the seed draws whatever these words leave open
+     * @throws IllegalArgumentException if no mode matches
+     */
+    static Mode draw(long seed, String wanted) {
+        SplittableRandom chance = new SplittableRandom(seed * 67 + 29);
+        List<String> words = wanted.isEmpty() ? List.of() : List.of(wanted.split(","));
+        return Stream.generate(() -> draw(chance))
+                .limit(10_000)
+                .filter(mode -> words.stream().allMatch(mode::matches))
+                .findFirst()
+                .orElseThrow(() -> new IllegalArgumentException("no mode is '" + wanted
+                        + "': combine off, on, quorum or synchronous; strict or no-strict; failsafe or no-failsafe"));
+    }
+
+    private static Mode draw(SplittableRandom chance) {
+        int share = chance.nextInt(10);
+        SyncSettings.Mode synchronous =
+                share < 4 ? SyncSettings.Mode.OFF : share < 7 ? SyncSettings.Mode.ON : SyncSettings.Mode.QUORUM;
+        boolean strict = synchronous != SyncSettings.Mode.OFF && chance.nextInt(3) == 0;
+        return new Mode(synchronous, strict, chance.nextInt(3) == 0);
+    }
+
+    boolean isSynchronous() {
+        return synchronous != SyncSettings.Mode.OFF;
+    }
+
+    private boolean matches(String word) {
+        return word.equals("synchronous")
+                ? isSynchronous()
+                : List.of(toString().split(",")).contains(word);
+    }
+
+    /** The words with which {@link #draw} returns this mode for every seed. */
+    @Override
+    public String toString() {
+        return synchronous.name().toLowerCase(Locale.ROOT)
+                + (strict ? ",strict" : ",no-strict")
+                + (failsafe ? ",failsafe" : ",no-failsafe");
+    }
+}
