@@ -40,6 +40,7 @@ import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.observe.ReplayedTimeline;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.Slots;
+import org.pgregent.pg.observe.StallWatcher;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.observe.WalSenders;
@@ -76,6 +77,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final PgScripts scripts;
     private final NotedCluster noted;
     private final WalSenders senders;
+    private final StallWatcher stalls;
     private final Mark freshCopy;
 
     /** @throws PostgresException if the state folder cannot be made */
@@ -139,6 +141,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 scripts,
                 new ClientGate(files, passwords));
         this.senders = new WalSenders(sql);
+        this.stalls = new StallWatcher(() -> observer.replicationOfPrimary(server.applied()));
         this.freshCopy = new Mark(config.folders().stateDir().resolve("fresh-copy"));
     }
 
@@ -148,6 +151,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         PostgresView view = observer.observe(server.applied(), freshCopy, Deadline.in(timeout));
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::isOver);
+        }
+        if (view.isPrimary() && !view.sync().names().isEmpty()) {
+            stalls.watch();
         }
         return view;
     }
@@ -199,6 +205,11 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void onExit(Runnable hint) {
         process.onExit(hint);
+    }
+
+    @Override
+    public void onStall(Runnable hint) {
+        stalls.onStall(hint);
     }
 
     @Override
@@ -394,6 +405,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void close() {
         archiver.close();
+        stalls.close();
         probe.close();
         process.close();
         scripts.close();

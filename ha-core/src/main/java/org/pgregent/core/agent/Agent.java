@@ -112,6 +112,7 @@ public final class Agent implements AutoCloseable {
         this.memory = Memory.startingAt(ports.clock().monotonicNanos());
         this.watch = ports.dcs().watch(layout.wakingKeys(), ports.waker());
         ports.postgres().onExit(ports.waker());
+        ports.postgres().onStall(ports.waker());
     }
 
     public StatusBoard statusBoard() {

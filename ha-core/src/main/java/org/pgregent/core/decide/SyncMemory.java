@@ -29,11 +29,12 @@ public record SyncMemory(
         Optional<Names> names,
         Optional<Long> primarySince,
         long changedNanos,
-        Map<String, Long> misused)
+        Map<String, Long> misused,
+        SilentStandbys silent)
         implements Memory.Part {
 
     static final SyncMemory NONE =
-            new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of());
+            new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of(), SilentStandbys.NONE);
 
     /** How far PostgreSQL is with new names. */
     public enum Phase {
@@ -92,7 +93,7 @@ public record SyncMemory(
                 || !s.memory().leader().lease().equals(s.lease().id());
         if (first) {
             Optional<Long> primary = Optional.of(now).filter(at -> s.postgres().isPrimary());
-            return new SyncMemory(Optional.of(now), version(s), Optional.empty(), primary, now, misused);
+            return new SyncMemory(Optional.of(now), version(s), Optional.empty(), primary, now, misused, SilentStandbys.NONE);
         }
         Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
         Map<String, Long> lately = new TreeMap<>(misused);
@@ -103,7 +104,8 @@ public record SyncMemory(
                 names.flatMap(known -> known.updated(s)),
                 primary,
                 primary.equals(primarySince) ? changedNanos : now,
-                lately);
+                lately,
+                primary.isPresent() ? silent.updated(s) : SilentStandbys.NONE);
     }
 
     private static Optional<String> version(Situation s) {
@@ -142,7 +144,7 @@ public record SyncMemory(
 
     public SyncMemory writingKey(Situation s) {
         return new SyncMemory(
-                leadsSince, version(s), names, primarySince, s.now().monotonicNanos(), misused);
+                leadsSince, version(s), names, primarySince, s.now().monotonicNanos(), misused, silent);
     }
 
     public SyncMemory setting(Situation s, StandbyNames value) {
@@ -154,12 +156,12 @@ public record SyncMemory(
                 Optional.of(asked),
                 primarySince,
                 s.now().monotonicNanos(),
-                misused);
+                misused, silent);
     }
 
     public SyncMemory misusing(Situation s, NodeName member) {
         Map<String, Long> more = new TreeMap<>(misused);
         more.put(member.value(), s.now().monotonicNanos());
-        return new SyncMemory(leadsSince, openVersion, names, primarySince, changedNanos, more);
+        return new SyncMemory(leadsSince, openVersion, names, primarySince, changedNanos, more, silent);
     }
 }

@@ -1,7 +1,9 @@
 package org.pgregent.core.model;
 
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * The part of a look at PostgreSQL that synchronous replication needs.
@@ -33,6 +35,42 @@ public record SyncState(
 
     public SyncState {
         senders = List.copyOf(senders);
+    }
+
+    /** Empty if no standby of that name streams. */
+    public Optional<Lsn> confirmedBy(String name) {
+        return senders.stream()
+                .filter(sender -> sender.name().equalsIgnoreCase(name))
+                .map(Sender::confirmed)
+                .reduce(Lsn::max);
+    }
+
+    /** The position that as many standbys have confirmed as the names require; zero if there are too few of them. */
+    public Lsn acknowledged() {
+        return names.standbys().stream()
+                .flatMap(name -> confirmedBy(name).stream())
+                .sorted(Comparator.reverseOrder())
+                .skip(Math.max(0, names.count() - 1))
+                .findFirst()
+                .orElse(Lsn.ZERO);
+    }
+
+    /** The connections that commits do not wait for. */
+    public Stream<Sender> spareSenders() {
+        return senders.stream().filter(sender -> !names.standbys().contains(sender.name()));
+    }
+
+    /** Commits, or new sessions in strict mode, are waiting for a standby. */
+    public boolean clientsWait() {
+        return waitingCommits > 0 || clientsHeld;
+    }
+
+    /** Clients waited then and wait now, and the same names have acknowledged nothing in between. */
+    public boolean isStalledSince(SyncState before) {
+        return clientsWait()
+                && before.clientsWait()
+                && names.equals(before.names)
+                && acknowledged().equals(before.acknowledged());
     }
 
     /** This node's position says nothing about the commits it has confirmed, so it gives no vote. */

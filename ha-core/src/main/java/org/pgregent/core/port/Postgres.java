@@ -164,4 +164,10 @@ public interface Postgres {
      * it was started. One hint at a time; a new one replaces the old.
      */
     void onExit(Runnable hint);
+
+    /**
+     * Calls the hint, on any thread and several times a second, while clients wait for a synchronous standby and no commit is
+     * acknowledged. The first call comes within a second. A new hint replaces the old one.
+     */
+    void onStall(Runnable hint);
 }

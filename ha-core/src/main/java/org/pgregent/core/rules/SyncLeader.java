@@ -181,14 +181,23 @@ final class SyncLeader {
         }
         Optional<SyncView> key = step.map(next -> ((Step.Key) next).sync());
         if (memory.has(names, Phase.IN_FORCE)) {
-            return key.flatMap(next -> write(s, next, "Synchronous standby status assigned to " + next.voters()));
+            return key.flatMap(next -> write(s, next, silence(s, sync, next) + "Synchronous standby status assigned to " + next.voters()));
         }
         // The file or a process may still have other names, so voters may only leave.
         Optional<Decision> fewer = key.map(next -> sync.keeping(wanted.standbys()::contains))
                 .filter(next -> !next.equals(sync))
-                .flatMap(next -> write(s, next, "removing synchronous standbys"));
+                .flatMap(next -> write(s, next, silence(s, sync, next) + "removing synchronous standbys"));
         Optional<Decision> towardsInForce = memory.has(names, Phase.SET) ? await(s, names) : set(s, names);
         return sync.quorum() == 0 ? fewer.or(() -> towardsInForce) : towardsInForce.or(() -> fewer);
+    }
+
+    /** The reason for the log if voters are removed because they are silent. */
+    private static String silence(Situation s, SyncView sync, SyncView next) {
+        List<String> silent = sync.voters().stream()
+                .filter(name -> !next.voters().contains(name)
+                        && s.memory().sync().silent().missed().containsKey(name))
+                .toList();
+        return silent.isEmpty() ? "" : "Commits are waiting, and %s confirmed nothing for a second. ".formatted(silent);
     }
 
     private static Optional<Decision> write(Situation s, SyncView next, String why) {

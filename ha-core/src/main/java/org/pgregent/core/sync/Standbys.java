@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -31,10 +32,9 @@ public final class Standbys {
                 .sorted(bestFirst(s, sync))
                 .toList();
         // If only a nofailover node has a commit, no node may lead. So it is chosen only if others are too few.
-        long mayLead =
-                inOrder.stream().filter(member -> !member.tags().noFailover()).count();
-        NavigableSet<String> chosen = StandbyNames.setOf(inOrder.stream()
-                .limit(Math.max(settings.nodeCount(), settings.isQuorum() ? mayLead : 0))
+        Stream<MemberView> quorum = inOrder.stream()
+                .filter(member -> settings.isQuorum() && !member.tags().noFailover());
+        NavigableSet<String> chosen = StandbyNames.setOf(Stream.concat(inOrder.stream().limit(settings.nodeCount()), quorum)
                 .map(member -> member.name().value()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
     }
@@ -85,10 +85,14 @@ public final class Standbys {
                         == 1;
     }
 
-    /** A synchronous standby stays although another one is ahead, because during each change no standby may lead. */
+    /**
+     * A synchronous standby stays although another one is ahead, because during each change no standby may lead. A silent standby
+     * comes last but stays eligible, so that its silence never lowers the number of confirmations.
+     */
     private static Comparator<MemberView> bestFirst(Situation s, SyncView sync) {
         Set<String> named = s.postgres().sync().names().standbys();
-        return Comparator.comparing((MemberView member) -> !member.tags().noFailover())
+        return Comparator.comparing((MemberView member) -> s.memory().sync().silent().sinceSilent(member.name().value(), s.now()))
+                .thenComparing(member -> !member.tags().noFailover())
                 .thenComparing(member -> member.tags().syncPriority())
                 .thenComparing(member -> sync.isVoter(member.name()))
                 .thenComparing(member -> named.contains(member.name().value()))
@@ -97,7 +101,7 @@ public final class Standbys {
     }
 
     private static Lsn position(Situation s, MemberView member) {
-        return senders(s, member.name().value()).stream().map(Sender::confirmed).reduce(Lsn.ZERO, Lsn::max);
+        return s.postgres().sync().confirmedBy(member.name().value()).orElse(Lsn.ZERO);
     }
 
     private static List<Sender> senders(Situation s, String name) {

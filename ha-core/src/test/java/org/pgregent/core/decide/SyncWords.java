@@ -21,6 +21,7 @@ import org.pgregent.core.model.Versioned;
  * node … names=ANY_1_(n2,n3) behind=n3      (behind: has flushed 50, the others 100; twice=n2: a second connection has that name)
  * node … held fresh                         (clients are refused; the data is a fresh copy)
  * memory … names=IN_FORCE unsettled         (the phase of the node's names; a write of the key sync had no answer)
+ * node … waiting; memory … stalled=1s       (commits wait; none was acknowledged for so long. n2_silent=5s: n2 was silent then)
  * memory … leads=1s primary=2s leaving=3s goal=120 misused=n2
  * peers … n3=100/1/abstains
  * </pre>
@@ -42,14 +43,17 @@ final class SyncWords {
     static SyncState state(Words node, List<PostgresView.Replica> streaming) {
         List<SyncState.Sender> senders = new ArrayList<>();
         for (PostgresView.Replica replica : streaming) {
-            String name = replica.applicationName();
-            Lsn flushed = new Lsn(node.get("behind").equals(Optional.of(name)) ? 50 : 100);
-            senders.add(new SyncState.Sender(senders.size() + 1, name, Optional.of(name), flushed, flushed));
+            senders.add(sender(senders.size() + 1, replica.applicationName(), node));
         }
         node.get("twice")
                 .ifPresent(name ->
                         senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
-        return new SyncState(names(node), senders, 0, node.has("held"), node.has("fresh"), false);
+        return new SyncState(names(node), senders, node.has("waiting") ? 1 : 0, node.has("held"), node.has("fresh"), false);
+    }
+
+    private static SyncState.Sender sender(int pid, String name, Words node) {
+        Lsn flushed = new Lsn(List.of(node.get("behind").orElse("").split(",")).contains(name) ? 50 : 100);
+        return new SyncState.Sender(pid, name, Optional.of(name), flushed, flushed);
     }
 
     static SyncMemory leader(Words memory, Words node) {
@@ -61,7 +65,22 @@ final class SyncWords {
                                 names(node), Optional.empty(), SyncMemory.Phase.valueOf(phase), false, Map.of())),
                 ago(memory, "primary").or(() -> Optional.of(0L)),
                 0,
-                memory.get("misused").map(name -> Map.of(name, Scenario.NOW)).orElse(Map.of()));
+                memory.get("misused").map(name -> Map.of(name, Scenario.NOW)).orElse(Map.of()),
+                silent(memory, node));
+    }
+
+    private static SilentStandbys silent(Words memory, Words node) {
+        Lsn end = new Lsn(100);
+        List<SyncState.Sender> senders = names(node).standbys().stream()
+                .map(name -> sender(1, name, node))
+                .toList();
+        SyncState first = new SyncState(names(node), senders, 1, false, false, false);
+        return new SilentStandbys(
+                ago(memory, "stalled")
+                        .map(since -> new SilentStandbys.Stall(new SilentStandbys.Position(since, end), first)),
+                ago(memory, "n2_silent")
+                        .map(at -> Map.of("n2", new SilentStandbys.Position(at, end)))
+                        .orElse(Map.of()));
     }
 
     static StandbyMemory standby(Words memory) {

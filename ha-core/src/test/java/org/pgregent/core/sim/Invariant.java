@@ -39,6 +39,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String SYNC_KEPT = "no-synchronous-commit-is-lost";
     static final String SYNC_COVERS = "every-election-would-find-every-commit";
     static final String SYNC_ELECTS = "enough-members-of-sync-elect-a-leader";
+    static final String SILENT_IS_REPLACED = "a-silent-synchronous-standby-is-replaced";
     static final String STRICT_ON_TWO = "strict-mode-shows-only-what-two-nodes-have";
 
     static List<Invariant> all() {

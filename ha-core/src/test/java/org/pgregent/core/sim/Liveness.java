@@ -51,6 +51,13 @@ final class Liveness {
         troubledUntil = Math.max(troubledUntil, nanos);
     }
 
+    /** The DCS works, and no write to it is delayed. */
+    boolean isCalm() {
+        return !cluster.store().isOut()
+                && !cluster.store().isElecting()
+                && troubledUntil <= cluster.scheduler().now();
+    }
+
     void check() {
         long now = cluster.scheduler().now();
         List<SimNode> living = cluster.nodes().stream().filter(this::isLiving).toList();

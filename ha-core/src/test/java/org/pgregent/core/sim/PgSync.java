@@ -18,12 +18,18 @@ final class PgSync {
     private static final long MILLI = 1_000_000L;
     private static final int FOREIGN_PID = 0;
 
+    private static final long WAL_SENDER_TIMEOUT = 60_000 * MILLI;
+
+    /** The last answer of a standby. */
+    private record Reply(long lsn, long at) {}
+
     private record Former(StandbyNames names, long until) {}
 
     private final SimNode node;
     private final SplittableRandom chance;
     private final List<Former> former = new ArrayList<>();
     private final TreeMap<String, Integer> pids = new TreeMap<>();
+    private final TreeMap<String, Reply> replies = new TreeMap<>();
     private int lastPid;
 
     StandbyNames inFile = StandbyNames.NONE;
@@ -62,6 +68,7 @@ final class PgSync {
         write(settings, !primary);
         shown = inFile;
         former.clear();
+        replies.clear();
         foreign = Optional.empty();
         clientsHeld = primary && settings.isStrict();
         boolean replays = !primary && settings.synchronous().isPresent() && chance.nextBoolean();
@@ -137,6 +144,17 @@ final class PgSync {
         pids.put(standby, ++lastPid);
     }
 
+    /** A connection that is cut, or whose standby is frozen, is shown as streaming until it times out. Others are closed at once. */
+    void noteReplies() {
+        SimCluster cluster = node.cluster();
+        replies.entrySet().removeIf(reply -> {
+            SimNode standby = cluster.node(reply.getKey());
+            return now() - reply.getValue().at() > WAL_SENDER_TIMEOUT
+                    || cluster.replication().reaches(node, standby) && !standby.isFrozen();
+        });
+        node.postgres().connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));
+    }
+
     void end(List<Integer> senders) {
         foreign = foreign.filter(name -> !senders.contains(FOREIGN_PID));
     }
@@ -146,14 +164,15 @@ final class PgSync {
         List<Sender> senders = new ArrayList<>();
         if (answers && node.cluster().setup().isSynchronous()) {
             Lsn end = new Lsn(pg.wal.lsn());
-            pg.connected.forEach((name, lsn) -> senders.add(new Sender(
+            replies.forEach((name, reply) -> senders.add(new Sender(
                     pids.computeIfAbsent(name, any -> ++lastPid),
                     name,
                     Optional.of(name),
-                    showsWritten ? end : new Lsn(lsn),
-                    new Lsn(lsn))));
+                    showsWritten ? end : new Lsn(reply.lsn()),
+                    new Lsn(reply.lsn()))));
             foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
         }
-        return new SyncState(answers ? shown : StandbyNames.NONE, senders, 0, clientsHeld, freshCopy, isReplaying());
+        int waiting = answers && pg.acceptsWrites() && acknowledged() < pg.wal.lsn() ? 1 : 0;
+        return new SyncState(answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, isReplaying());
     }
 }

@@ -22,6 +22,9 @@ final class Replication {
         for (SimNode node : cluster.nodes()) {
             pull(node);
         }
+        if (cluster.setup().isSynchronous()) {
+            cluster.nodes().forEach(node -> node.postgres().sync.noteReplies());
+        }
     }
 
     private void pull(SimNode node) {

@@ -191,6 +191,10 @@ record Setup(
                 PgServer.RECORD_BYTES);
     }
 
+    Setup withTags(List<Tags> others) {
+        return new Setup(seed, mode, nodes, ttl, loopWait, retryTimeout, slack, resumesLeases, rewinds, faults, meanGap, faultsFromStart, others, commitBytes);
+    }
+
     /**
      * Whether all faults of this cluster are harmless: none loses an acknowledged write or leaves it without a leader for long.
      */

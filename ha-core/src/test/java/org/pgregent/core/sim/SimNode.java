@@ -34,6 +34,7 @@ final class SimNode {
 
     private long frozenUntil;
     private long upSince;
+    private long passBegan = Long.MAX_VALUE;
     private long forbiddenAt = -1_000_000_000_000L;
     private String said = "";
     private String lostRace = "";
@@ -138,6 +139,11 @@ final class SimNode {
         return process().map(p -> !p.isFrozen()).orElse(false) && !isFrozen();
     }
 
+    /** The agent runs, and its current HA cycle is not held up. */
+    boolean isPrompt() {
+        return agentAnswers() && hasDecided() && passBegan > cluster.scheduler().now() - 300_000_000L;
+    }
+
     /** The whole machine stands still. */
     boolean isFrozen() {
         return frozenUntil - cluster.scheduler().now() > 0;
@@ -201,7 +207,9 @@ final class SimNode {
         SimThread thread = cluster.scheduler().current();
         while (mine.ended().isEmpty()) {
             poked = false;
+            passBegan = cluster.scheduler().now();
             Duration sleep = mine.step();
+            passBegan = Long.MAX_VALUE;
             tell(mine.sentence());
             mine.rule().ifPresent(cluster.rulesThatDecided()::add);
             cluster.decisions().add(name(), mine.action());

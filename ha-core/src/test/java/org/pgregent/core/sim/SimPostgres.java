@@ -10,6 +10,7 @@ import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
@@ -355,6 +356,23 @@ final class SimPostgres extends SimPort implements Postgres {
     public void onExit(Runnable hint) {
         requireAlive();
         pg.exitHint = () -> process.deliver(MILLI + chance.nextLong(40 * MILLI), hint);
+    }
+
+    @Override
+    public void onStall(Runnable hint) {
+        if (cluster.setup().isSynchronous()) {
+            pollForStalls(SyncState.NONE, hint);
+        }
+    }
+
+    private void pollForStalls(SyncState before, Runnable hint) {
+        process.deliver((before.clientsWait() ? 250 : 500) * MILLI, () -> {
+            SyncState state = pg.acceptsWrites() && !pg.isSilent() ? pg.sync.view(true) : SyncState.NONE;
+            if (state.isStalledSince(before)) {
+                hint.run();
+            }
+            pollForStalls(state, hint);
+        });
     }
 
     private boolean serves(SimNode other) {

@@ -16,6 +16,7 @@ import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Rule;
+import org.pgregent.core.decide.SilentStandbys;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.SyncMemory;
 import org.pgregent.core.decide.SyncMemory.Phase;
@@ -108,6 +109,11 @@ final class SyncMutants {
                         Invariant.SYNC_COVERS,
                         "a write of the key sync without an answer counts as failed",
                         s -> with(s, "memory.sync.openVersion", Optional.of("none"))),
+                seeing(
+                        "silent",
+                        Invariant.SILENT_IS_REPLACED,
+                        "a standby that confirms nothing stays synchronous as long as its connection exists",
+                        s -> with(s, "memory.sync.silent", SilentStandbys.NONE)),
                 seeing(
                         "one-name",
                         Invariant.SYNC_COVERS,

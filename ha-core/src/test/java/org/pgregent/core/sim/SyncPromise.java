@@ -6,6 +6,8 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.util.List;
 import java.util.Optional;
 import java.util.SplittableRandom;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.sim.Branch.Point;
@@ -19,10 +21,13 @@ final class SyncPromise {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final long SECOND = 1_000_000_000L;
 
+    private static final Pattern NODE_COUNT = Pattern.compile("\"synchronous_node_count\":(\\d+)");
+
     private record Key(SimNode leader, int quorum, List<SimNode> voters) {}
 
     private final SimCluster cluster;
     private final SplittableRandom chance;
+    private final CommitStalls stalls;
     private Optional<Key> key = Optional.empty();
     private Optional<Point> promised = Optional.empty();
 
@@ -35,11 +40,18 @@ final class SyncPromise {
     SyncPromise(SimCluster cluster) {
         this.cluster = cluster;
         this.chance = new SplittableRandom(cluster.setup().seed() * 61);
+        this.stalls = new CommitStalls(cluster);
         this.strict = cluster.setup().isStrict();
     }
 
     boolean isActive() {
         return key.isPresent();
+    }
+
+    int nodeCount() {
+        String config = cluster.store().text(SimCluster.BASE + "/config").orElse("");
+        Matcher count = NODE_COUNT.matcher(config);
+        return count.find() ? Integer.parseInt(count.group(1)) : 1;
     }
 
     /** Clients were told that all up to here is committed, or can read it on a primary in strict mode. */
@@ -127,6 +139,7 @@ final class SyncPromise {
     }
 
     void check() {
+        cluster.primary().filter(primary -> isActive()).ifPresentOrElse(stalls::check, stalls::reset);
         if (promised.isEmpty() || cluster.scheduler().now() <= excusedUntil) {
             return;
         }

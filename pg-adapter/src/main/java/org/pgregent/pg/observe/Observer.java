@@ -144,6 +144,23 @@ public final class Observer {
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 
+    /** Only the state of synchronous replication, which takes one query; {@link SyncState#NONE} unless a primary answers. */
+    public SyncState replicationOfPrimary(Applied applied) {
+        return process.postmaster()
+                .flatMap(postmaster -> ask(postmaster, Deadline.in(Duration.ofSeconds(2)), new ArrayList<>()))
+                .flatMap(Answer::row)
+                .filter(row -> row.role() == Role.PRIMARY)
+                .map(ProbeRow::sync)
+                .map(sync -> new SyncState(
+                        sync.names(),
+                        sync.sendersBy(applied.synchronousCommit()),
+                        sync.waitingCommits(),
+                        applied.clientsHeld(),
+                        false,
+                        false))
+                .orElse(SyncState.NONE);
+    }
+
     /** The message of a running server that refuses our login; empty in all other cases. */
     public Optional<String> refusal(Deadline deadline) throws PostgresException {
         Optional<ProcFs.Stat> postmaster = process.postmaster();
