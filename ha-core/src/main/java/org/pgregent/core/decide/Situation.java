@@ -1,10 +1,13 @@
 package org.pgregent.core.decide;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.LeaseView;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
@@ -206,6 +209,22 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return mine.isPresent()
                 && cluster.timeline().isPresent()
                 && mine.get().isBefore(cluster.timeline().get());
+    }
+
+    /**
+     * Where the cluster's timeline began, if this node's timeline has the same number but began elsewhere. A number can be used twice
+     * after the DCS has lost its data.
+     */
+    public Optional<Lsn> switchPointOfTwin() {
+        List<PostgresView.HistoryLine> own = postgres().history();
+        if (own.isEmpty() || !postgres().wal().timeline().equals(cluster.timeline())) {
+            return Optional.empty();
+        }
+        return cluster.history().stream()
+                .flatMap(key -> key.value().stream())
+                .map(HistoryEntry::switchPoint)
+                .reduce((earlier, later) -> later)
+                .filter(recorded -> !recorded.equals(own.get(own.size() - 1).switchPoint()));
     }
 
     // --- the others ------------------------------------------------------------------------------------------------

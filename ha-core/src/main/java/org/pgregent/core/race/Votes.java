@@ -50,8 +50,20 @@ final class Votes {
                         .formatted(needed(s), votes, remedy(sync)));
     }
 
+    /**
+     * A node outside of the {@code /sync} key may be on a timeline that the cluster has not known since the DCS lost its data. Its
+     * position then looks later than that of the voters, although it lacks their commits.
+     */
+    private static boolean isComparable(Situation s) {
+        boolean unrecorded = s.place()
+                .flatMap(mine -> s.cluster().lastTimelineTaken().filter(last -> last.isBefore(mine.timeline())))
+                .isPresent();
+        return s.syncAdmits(s.me()) || !unrecorded && s.switchPointOfTwin().isEmpty();
+    }
+
     private static boolean isVote(Situation s, PeerAnswer answer) {
         return s.syncAdmits(answer.name())
+                && isComparable(s)
                 && !answer.writable()
                 && !answer.abstains()
                 && Place.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))

@@ -6,8 +6,6 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.HistoryEntry;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskKind;
@@ -87,21 +85,15 @@ final class Following {
     static Optional<String> twinTimeline(Situation s) {
         List<HistoryLine> history = s.postgres().history();
         Optional<Timeline> timeline = s.postgres().wal().timeline();
-        if (history.isEmpty()
-                || !timeline.equals(s.cluster().timeline())
-                || !timeline.equals(s.rival().flatMap(RecoveryMemory.Rival::timeline))) {
-            return Optional.empty();
-        }
-        Lsn mine = history.get(history.size() - 1).switchPoint();
-        return s.cluster().history().stream()
-                .flatMap(key -> key.value().stream())
-                .map(HistoryEntry::switchPoint)
-                .reduce((earlier, later) -> later)
-                .filter(leaders -> !leaders.equals(mine))
+        return s.switchPointOfTwin()
+                .filter(leaders -> timeline.equals(s.rival().flatMap(RecoveryMemory.Rival::timeline)))
                 .map(leaders ->
                         "cannot follow leader %s: two nodes both began timeline %s, this replica's at %s and the leader's at %s,"
                                         .formatted(
-                                                s.rival().orElseThrow().leader(), timeline.orElseThrow(), mine, leaders)
+                                                s.rival().orElseThrow().leader(),
+                                                timeline.orElseThrow(),
+                                                history.get(history.size() - 1).switchPoint(),
+                                                leaders)
                                 + " which pg_rewind cannot mend. The data folder is kept, because it may have commits that the leader lacks:"
                                 + " save them, then reinitialise this node");
     }
