@@ -96,9 +96,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.process =
                 new PgProcess(programs, config.dataDir(), config.folders().stateDir());
         this.controlData = new ControlData(programs, config.dataDir());
-        this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()));
         this.probe = new PgProbe(connections);
         this.sql = new LocalSql(connections);
+        ConfigChanges changes = new ConfigChanges(sql);
+        this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()), changes);
         this.newCluster = new NewCluster(
                 config,
                 folder,
@@ -112,7 +113,6 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.rewind = new PgRewind(config, folder, programs, files, passwords, connections);
         this.crashRecovery = new CrashRecovery(programs, config.dataDir(), files, controlData);
         this.timelineCheck = new TimelineCheck(connections, controlData, new WalRecords(programs, config.dataDir()));
-        ConfigChanges changes = new ConfigChanges(sql);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
         SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(

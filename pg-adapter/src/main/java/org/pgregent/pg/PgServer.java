@@ -86,7 +86,8 @@ final class PgServer {
 
     Observer.Applied applied() {
         Optional<PostgresSettings> settings = applied;
-        Optional<String> fingerprint = reconfigured ? Optional.empty() : settings.map(PostgresSettings::fingerprint);
+        Optional<String> fingerprint =
+                reconfigured || files.usesLastValid() ? Optional.empty() : settings.map(PostgresSettings::fingerprint);
         Optional<Role> role = settings.filter(ConfigPlan::dependsOnRole).map(known -> writtenFor);
         return new Observer.Applied(
                 fingerprint,
@@ -219,6 +220,12 @@ final class PgServer {
         }
         if ((changed || asked) && !first) {
             tellOfReload(settings);
+        }
+        if (files.usesLastValid() && !settings.replacesNames()) {
+            // The task is repeated after a failure, and so the user's files are included again once they are correct.
+            throw new PostgresException(
+                    "a file that " + files.conf() + " should include has an error, so its last valid"
+                            + " values are used instead; correct the error that the previous warning names");
         }
     }
 

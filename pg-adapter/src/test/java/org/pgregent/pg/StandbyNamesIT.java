@@ -18,6 +18,8 @@ import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
@@ -56,6 +58,39 @@ class StandbyNamesIT {
             b.postgres.awaitStandbyNames(B, true, LONG);
             b.postgres.promote(new Timeline(2), LONG);
             assertThatThrownBy(() -> logInAsClient(b)).hasMessageContaining("rejects");
+        }
+    }
+
+    /** PostgreSQL ignores a reload as long as any of its files has such an error. */
+    @ParameterizedTest
+    @ValueSource(strings = {"work_mem = 'unclosed", "wrok_mem = 1"})
+    void anErrorInAHandEditedFileDoesNotPreventAPromotionInStrictMode(String wrongLine) throws Exception {
+        try (PgFixture a = new PgFixture(folder, "node-a").primary()) {
+            Path base = a.config.dataDir().resolve("postgresql.base.conf");
+            String original = Files.readString(base) + "app.tenant = 'it''s'\n";
+            Files.writeString(base, original + "work_mem = '7MB'\n");
+            a.postgres.stop(StopMode.FAST, LONG);
+            PostgresSettings settings = managed(StandbyNames.NONE, false, true);
+            a.postgres.startReplica(settings, Optional.empty(), LONG);
+            Files.writeString(base, original + wrongLine + "\n");
+
+            a.postgres.applyConfiguration(managed(B, true, true), LONG);
+            a.postgres.awaitStandbyNames(B, true, LONG);
+            a.postgres.promote(new Timeline(2), LONG);
+
+            assertThat(a.view().sync().names()).isEqualTo(B);
+            assertThat(a.ask("SELECT current_setting('work_mem') || current_setting('app.tenant')"))
+                    .isEqualTo("7MBit's");
+            assertThat(Files.readString(base)).isEqualTo(original + wrongLine + "\n");
+            assertThat(a.view().configuration()).isEmpty();
+            assertThatThrownBy(() -> a.postgres.applyConfiguration(settings, LONG))
+                    .hasMessageContaining("correct the error");
+
+            Files.writeString(base, original + "work_mem = '9MB'\n");
+            a.postgres.applyConfiguration(settings, LONG);
+            await("the corrected value", () -> a.ask("SHOW work_mem").equals("9MB"));
+            assertThat(a.view().sync().names()).isEqualTo(B);
+            assertThat(a.view().configuration()).isPresent();
         }
     }
 

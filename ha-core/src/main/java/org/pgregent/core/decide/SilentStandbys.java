@@ -49,8 +49,8 @@ public record SilentStandbys(Optional<Stall> stall, Map<String, Position> missed
                 .filter(start -> s.now().since(start.nanos()).compareTo(PATIENCE) >= 0)
                 .map(Position::lsn)
                 .filter(awaited -> state.spareSenders().anyMatch(spare -> !awaited.isAfter(spare.confirmed())))
-                .ifPresent(awaited ->
-                        lacking(state, awaited).forEach(name -> next.put(name, new Position(now, awaited))));
+                .ifPresent(
+                        awaited -> lacking(state, awaited).forEach(name -> next.put(name, new Position(now, awaited))));
         return new SilentStandbys(current, next);
     }
 

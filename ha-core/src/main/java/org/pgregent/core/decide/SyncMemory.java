@@ -33,8 +33,8 @@ public record SyncMemory(
         SilentStandbys silent)
         implements Memory.Part {
 
-    static final SyncMemory NONE =
-            new SyncMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of(), SilentStandbys.NONE);
+    static final SyncMemory NONE = new SyncMemory(
+            Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of(), SilentStandbys.NONE);
 
     /** How far PostgreSQL is with new names. */
     public enum Phase {
@@ -93,7 +93,8 @@ public record SyncMemory(
                 || !s.memory().leader().lease().equals(s.lease().id());
         if (first) {
             Optional<Long> primary = Optional.of(now).filter(at -> s.postgres().isPrimary());
-            return new SyncMemory(Optional.of(now), version(s), Optional.empty(), primary, now, misused, SilentStandbys.NONE);
+            return new SyncMemory(
+                    Optional.of(now), version(s), Optional.empty(), primary, now, misused, SilentStandbys.NONE);
         }
         Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
         Map<String, Long> lately = new TreeMap<>(misused);
@@ -156,7 +157,8 @@ public record SyncMemory(
                 Optional.of(asked),
                 primarySince,
                 s.now().monotonicNanos(),
-                misused, silent);
+                misused,
+                silent);
     }
 
     public SyncMemory misusing(Situation s, NodeName member) {

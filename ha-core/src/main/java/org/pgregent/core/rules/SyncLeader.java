@@ -181,7 +181,8 @@ final class SyncLeader {
         }
         Optional<SyncView> key = step.map(next -> ((Step.Key) next).sync());
         if (memory.has(names, Phase.IN_FORCE)) {
-            return key.flatMap(next -> write(s, next, silence(s, sync, next) + "Synchronous standby status assigned to " + next.voters()));
+            return key.flatMap(next ->
+                    write(s, next, silence(s, sync, next) + "Synchronous standby status assigned to " + next.voters()));
         }
         // The file or a process may still have other names, so voters may only leave.
         Optional<Decision> fewer = key.map(next -> sync.keeping(wanted.standbys()::contains))

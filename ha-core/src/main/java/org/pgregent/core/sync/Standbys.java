@@ -34,8 +34,9 @@ public final class Standbys {
         // If only a nofailover node has a commit, no node may lead. So it is chosen only if others are too few.
         Stream<MemberView> quorum = inOrder.stream()
                 .filter(member -> settings.isQuorum() && !member.tags().noFailover());
-        NavigableSet<String> chosen = StandbyNames.setOf(Stream.concat(inOrder.stream().limit(settings.nodeCount()), quorum)
-                .map(member -> member.name().value()));
+        NavigableSet<String> chosen =
+                StandbyNames.setOf(Stream.concat(inOrder.stream().limit(settings.nodeCount()), quorum)
+                        .map(member -> member.name().value()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
     }
 
@@ -91,7 +92,8 @@ public final class Standbys {
      */
     private static Comparator<MemberView> bestFirst(Situation s, SyncView sync) {
         Set<String> named = s.postgres().sync().names().standbys();
-        return Comparator.comparing((MemberView member) -> s.memory().sync().silent().sinceSilent(member.name().value(), s.now()))
+        return Comparator.comparing((MemberView member) ->
+                        s.memory().sync().silent().sinceSilent(member.name().value(), s.now()))
                 .thenComparing(member -> !member.tags().noFailover())
                 .thenComparing(member -> member.tags().syncPriority())
                 .thenComparing(member -> sync.isVoter(member.name()))

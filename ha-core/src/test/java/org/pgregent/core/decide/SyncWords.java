@@ -48,7 +48,8 @@ final class SyncWords {
         node.get("twice")
                 .ifPresent(name ->
                         senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
-        return new SyncState(names(node), senders, node.has("waiting") ? 1 : 0, node.has("held"), node.has("fresh"), false);
+        return new SyncState(
+                names(node), senders, node.has("waiting") ? 1 : 0, node.has("held"), node.has("fresh"), false);
     }
 
     private static SyncState.Sender sender(int pid, String name, Words node) {

@@ -173,6 +173,7 @@ final class PgSync {
             foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
         }
         int waiting = answers && pg.acceptsWrites() && acknowledged() < pg.wal.lsn() ? 1 : 0;
-        return new SyncState(answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, isReplaying());
+        return new SyncState(
+                answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, isReplaying());
     }
 }

@@ -192,7 +192,21 @@ record Setup(
     }
 
     Setup withTags(List<Tags> others) {
-        return new Setup(seed, mode, nodes, ttl, loopWait, retryTimeout, slack, resumesLeases, rewinds, faults, meanGap, faultsFromStart, others, commitBytes);
+        return new Setup(
+                seed,
+                mode,
+                nodes,
+                ttl,
+                loopWait,
+                retryTimeout,
+                slack,
+                resumesLeases,
+                rewinds,
+                faults,
+                meanGap,
+                faultsFromStart,
+                others,
+                commitBytes);
     }
 
     /**

@@ -49,7 +49,7 @@ final class ConfFile {
         return text.toString();
     }
 
-    private static void appendLine(StringBuilder text, String name, String value) {
+    static void appendLine(StringBuilder text, String name, String value) {
         text.append(name).append(" = ").append(quote(value)).append('\n');
     }
 

@@ -33,6 +33,21 @@ public final class ConfigChanges {
              WHERE s.context NOT IN ('internal', 'postmaster')
             """;
 
+    /**
+     * No rows unless a file has an error that makes the server ignore a reload. The valid lines come first, because pg_settings lacks
+     * the parameters of libraries that are not loaded, and hides those that this session has set. The values in use override them.
+     */
+    private static final String LAST_VALID = """
+            WITH lines AS (SELECT *, name LIKE '%.%' OR lower(name) IN (SELECT lower(name) FROM pg_settings) AS known
+                             FROM pg_file_settings)
+            SELECT name, setting
+              FROM (SELECT name, setting, sourcefile, seqno FROM lines WHERE known AND error IS NULL
+                    UNION ALL SELECT name, reset_val, sourcefile, NULL FROM pg_settings WHERE source = 'configuration file') s
+             WHERE sourcefile <> current_setting('config_file') AND sourcefile NOT LIKE '%/postgresql.auto.conf'
+               AND EXISTS (SELECT FROM lines WHERE known IS NOT TRUE)
+             ORDER BY seqno NULLS LAST
+            """;
+
     private final LocalSql sql;
     private final AtomicReference<Map<String, PendingRestart>> told = new AtomicReference<>(Map.of());
 
@@ -62,6 +77,27 @@ public final class ConfigChanges {
             changed(rows, former).forEach(LOG::info);
         } catch (PostgresException e) {
             LOG.info("PostgreSQL does not tell what its new configuration changes: {}", e.getMessage());
+        }
+    }
+
+    /**
+     * The text of a file that can stand in for the user's files while these have a syntax error or an unknown parameter. Empty if they
+     * have none, or if the server cannot be asked.
+     */
+    Optional<String> lastValidFile(Deadline deadline) throws InterruptedException {
+        try {
+            return sql.run("reading the parameters in use", deadline.atMost(PATIENCE), statement -> {
+                StringBuilder text = new StringBuilder();
+                try (ResultSet row = statement.executeQuery(LAST_VALID)) {
+                    while (row.next()) {
+                        ConfFile.appendLine(text, row.getString(1), row.getString(2));
+                    }
+                }
+                return Optional.of(ConfFile.HEADER + text).filter(file -> !text.isEmpty());
+            });
+        } catch (PostgresException e) {
+            LOG.info("Could not read the parameters in use: {}", e.getMessage());
+            return Optional.empty();
         }
     }
 

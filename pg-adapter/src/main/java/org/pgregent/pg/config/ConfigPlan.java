@@ -54,6 +54,11 @@ public record ConfigPlan(
                 parameters.put(name, value);
             }
         });
+        if (settings.synchronous().isPresent() && role.upstream().isPresent()) {
+            // After a restart of the primary, commits wait until this standby reconnects. By default it tries every 5
+            // s.
+            parameters.putIfAbsent("wal_retrieve_retry_interval", "500ms");
+        }
         removeUnspeakable(parameters, warnings::add);
         parameters.putAll(commandLine);
         parameters.putAll(Gucs.walKeep(settings.parameters(), major, warnings::add));
@@ -203,6 +208,10 @@ public record ConfigPlan(
 
     ConfigPlan withParameters(SortedMap<String, String> others, SortedMap<String, String> controlled) {
         return new ConfigPlan(others, controlled, recovery, customConf, hba, ident, warnings);
+    }
+
+    ConfigPlan including(String file) {
+        return new ConfigPlan(parameters, commandLine, recovery, Optional.of(file), hba, ident, warnings);
     }
 
     ConfigPlan withoutCustomConf(String why) {

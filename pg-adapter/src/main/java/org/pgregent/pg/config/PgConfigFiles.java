@@ -32,11 +32,13 @@ public final class PgConfigFiles {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgConfigFiles.class);
     private static final int CHECKS = 8;
+    private static final String LAST_VALID = "postgresql.last-valid.conf";
     static final String STANDBY_NAMES = "synchronous_standby_names";
 
     private volatile PgConfig config;
     private final PgPass passwords;
     private final ConfigCheck check;
+    private final ConfigChanges changes;
     private final ConfigCopies copies;
     private final Path dataDir;
     private final ConfFile conf;
@@ -46,10 +48,11 @@ public final class PgConfigFiles {
     private volatile Optional<ConfigPlan> taken = Optional.empty();
     private Optional<String> toldOfClearText = Optional.empty();
 
-    public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check) {
+    public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check, ConfigChanges changes) {
         this.config = config;
         this.passwords = passwords;
         this.check = check;
+        this.changes = changes;
         this.copies = new ConfigCopies(config.folders());
         this.dataDir = config.dataDir();
         Path folder = config.folders().configDir();
@@ -196,9 +199,32 @@ public final class PgConfigFiles {
             List<String> known = taken.map(ConfigPlan::warnings).orElse(List.of());
             fitting.warnings().stream().filter(line -> !known.contains(line)).forEach(LOG::warn);
         }
-        asked = Optional.of(plan);
         taken = Optional.of(fitting);
-        return AtomicFiles.write(conf.path(), render(fitting, role), copies.mode());
+        // The user may correct the files at any time, so they are checked again.
+        asked = Optional.of(plan).filter(any -> !usesLastValid());
+        boolean changed = AtomicFiles.write(conf.path(), render(fitting, role), copies.mode());
+        if (!usesLastValid()) {
+            Files.deleteIfExists(base.resolveSibling(LAST_VALID));
+        }
+        return changed;
+    }
+
+    /** The user's files have an error, so the generated file includes their last valid values instead. */
+    public boolean usesLastValid() {
+        return taken.flatMap(ConfigPlan::customConf).filter(LAST_VALID::equals).isPresent();
+    }
+
+    /**
+     * With a syntax error in any file, PostgreSQL ignores a reload. A standby could then neither follow a new leader nor be promoted in
+     * strict mode, and a primary could not replace a synchronous standby. The user's files are never changed.
+     */
+    private ConfigPlan withLastValid(ConfigPlan plan, Deadline deadline) throws IOException, InterruptedException {
+        Path file = base.resolveSibling(LAST_VALID);
+        Optional<String> text = changes.lastValidFile(deadline);
+        if (text.isPresent()) {
+            AtomicFiles.write(file, text.get(), copies.mode());
+        }
+        return Files.exists(file) ? plan.including(LAST_VALID) : plan;
     }
 
     /** Asks the server what it would say to the file, and again without what it refuses. */
@@ -216,7 +242,10 @@ public final class PgConfigFiles {
                             "PostgreSQL refuses its configuration for something that stands in another file than {}: {}",
                             conf.path(),
                             Confidential.isSecret(complaint.name()) ? complaint.name() : complaint.reason()));
-                    break;
+                    mended = complaints.isEmpty() ? plan : withLastValid(plan, deadline);
+                    if (mended.equals(plan)) {
+                        break;
+                    }
                 }
                 plan = mended;
             }

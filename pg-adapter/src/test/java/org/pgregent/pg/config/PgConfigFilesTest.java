@@ -40,7 +40,9 @@ class PgConfigFilesTest {
         files = new PgConfigFiles(
                 config,
                 new PgPass(config.folders(), config.authentication()),
-                new ConfigCheck(programs, config.dataDir()));
+                new ConfigCheck(programs, config.dataDir()),
+                new ConfigChanges(
+                        new LocalSql(new Connections(config, new PgPass(config.folders(), config.authentication())))));
     }
 
     @Test

@@ -46,10 +46,12 @@ class SynchronousBadDaysIT {
             DemoNode primary = awaitWrites(harness);
             DemoNode silent = harness.nodesBut(primary).get(0);
             String path = mode.equals("quorum") ? "/quorum" : "/sync";
-            harness.await("one voter", () -> answers(harness, silent, path, 200) && !answers(harness, spare, path, 200));
+            harness.await(
+                    "one voter", () -> answers(harness, silent, path, 200) && !answers(harness, spare, path, 200));
             harness.execute(primary, "ALTER SYSTEM SET wal_sender_timeout = 0");
             harness.answer(primary, "SELECT pg_reload_conf()");
-            // After a change the leader checks more often for a while, which would make the figure look better than it is.
+            // After a change the leader checks more often for a while, which would make the figure look better than it
+            // is.
             TimeUnit.SECONDS.sleep(20);
 
             harness.freezeAgent(silent);
@@ -71,7 +73,8 @@ class SynchronousBadDaysIT {
     @Test
     void thePrimarysPostgresIsKilledInStrictMode() throws Exception {
         try (ExternalStore store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = create("strict-restart", 2, "strict", store).started()) {
+                ClusterHarness harness =
+                        create("strict-restart", 2, "strict", store).started()) {
             harness.startWriters();
             DemoNode primary = awaitWrites(harness);
             DemoNode standby = awaitVoters(harness, "/sync", 1).get(0);
@@ -102,7 +105,8 @@ class SynchronousBadDaysIT {
         long longest = 0;
         for (int i = 1; i < acks.size(); i++) {
             if (acks.get(i).nanos() - fault > 0) {
-                longest = Math.max(longest, acks.get(i).nanos() - acks.get(i - 1).nanos());
+                longest =
+                        Math.max(longest, acks.get(i).nanos() - acks.get(i - 1).nanos());
             }
         }
         System.out.printf("MEASURED %s: no commit for %.2f s%n", situation, longest / 1e9);
