@@ -27,7 +27,7 @@ final class CommitStalls {
             return;
         }
         List<String> ready = cluster.nodes().stream()
-                .filter(node -> pg.connected.getOrDefault(node.name(), 0L) >= awaited && isEligible(node))
+                .filter(node -> pg.connected.getOrDefault(node.name(), 0L) >= awaited && isEligible(pg, node))
                 .map(SimNode::name)
                 .toList();
         if (ready.size() < Math.max(pg.sync.inFile.count(), cluster.promise().nodeCount()) || !canAct(primary)) {
@@ -45,8 +45,11 @@ final class CommitStalls {
         awaited = 0;
     }
 
-    private boolean isEligible(SimNode node) {
-        return !cluster.failsafe().isOutside(node)
+    /** The leader distrusts a name for one ttl after a foreign connection has used it. */
+    private boolean isEligible(PgServer primary, SimNode node) {
+        long ttlAgo = cluster.scheduler().now() - cluster.setup().ttl().toNanos();
+        return primary.sync.foreignEndedAt.getOrDefault(node.name(), Long.MIN_VALUE) < ttlAgo
+                && !cluster.failsafe().isOutside(node)
                 && node.tags().replicateFrom().isEmpty()
                 && cluster.store()
                         .member(node.name())

@@ -43,6 +43,9 @@ final class PgSync {
     /** The name of a connection that is no member and confirms everything. */
     Optional<String> foreign = Optional.empty();
 
+    /** When the agent last ended a foreign connection of each name. */
+    final TreeMap<String, Long> foreignEndedAt = new TreeMap<>();
+
     /** Until then this standby writes the WAL that it gets, and flushes little of it. */
     long slowUntil;
 
@@ -156,6 +159,7 @@ final class PgSync {
     }
 
     void end(List<Integer> senders) {
+        foreign.ifPresent(name -> foreignEndedAt.put(name, now()));
         foreign = foreign.filter(name -> !senders.contains(FOREIGN_PID));
     }
 
