@@ -70,6 +70,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final ReplicaCreation replicas;
     private final PgRewind rewind;
     private final CrashRecovery crashRecovery;
+    private final WalRecords wal;
     private final TimelineCheck timelineCheck;
     private final Slots slots;
     private final HistoryArchiver archiver;
@@ -112,7 +113,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 config, folder, new BaseBackup(config, programs, folder, passwords, connections), passwords);
         this.rewind = new PgRewind(config, folder, programs, files, passwords, connections);
         this.crashRecovery = new CrashRecovery(programs, config.dataDir(), files, controlData);
-        this.timelineCheck = new TimelineCheck(connections, controlData, new WalRecords(programs, config.dataDir()));
+        this.wal = new WalRecords(programs, config.dataDir());
+        this.timelineCheck = new TimelineCheck(connections, controlData, wal);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
         SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
@@ -183,6 +185,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
      */
     public void beginAfterFormer() throws PostgresException, InterruptedException {
         folder.programs().end();
+        // A backend that is busy or stuck does not notice that its postmaster died together with the former agent.
+        process.killOrphans();
         folder.correctMode();
         archiver.start();
     }
@@ -331,7 +335,14 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (folder.isHalfRewound() && process.postmaster().isEmpty()) {
             return Divergence.DIVERGED;
         }
-        return timelineCheck.compare(process.postmaster().isPresent(), leader, Deadline.in(timeout));
+        Deadline deadline = Deadline.in(timeout);
+        if (crashRecovery.isBaseBackup() && controlData.read(deadline).wasPrimary()) {
+            // Its pg_control is the source's. It is compared while it runs.
+            return Divergence.NONE;
+        }
+        boolean open =
+                process.postmaster().isPresent() && process.announcedState().equals("ready");
+        return timelineCheck.compare(open, leader, deadline);
     }
 
     @Override
@@ -349,12 +360,21 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
+    public void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(timeout);
+        if (crashRecovery.isBaseBackup()
+                || !wal.sufficesForHotStandby(controlData.listing(deadline, Duration.ZERO), deadline)) {
+            recoverCrash(deadline.left());
+        }
+    }
+
+    /** Recovers a stopped, crashed data directory in single-user mode, which ends with a shutdown checkpoint. */
     public void recoverCrash(Duration timeout) throws PostgresException, InterruptedException {
         folder.requirePresent();
         process.requireStopped("recovering it");
         Deadline deadline = Deadline.in(timeout);
         process.clearTheWay(deadline);
-        crashRecovery.run(server.recoveryParameters(deadline), deadline);
+        crashRecovery.run(deadline);
     }
 
     @Override

@@ -106,13 +106,6 @@ final class PgServer {
         return opening.lockedOut();
     }
 
-    /** The parameters for crash recovery in single-user mode. */
-    SortedMap<String, String> recoveryParameters(Deadline deadline) throws PostgresException, InterruptedException {
-        SortedMap<String, String> parameters =
-                applied.isPresent() ? files.commandLine() : Gucs.controlled(Map.of(), config, LOG::warn);
-        return startParameters.ofStandby(parameters, deadline);
-    }
-
     void start(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
         Optional<ProcFs.Stat> running = process.postmaster();

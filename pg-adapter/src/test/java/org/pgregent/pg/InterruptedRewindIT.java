@@ -67,7 +67,8 @@ class InterruptedRewindIT {
             Map<String, Object> archive = Map.of("recovery_conf", Map.of("restore_command", "false"));
             PostgresSettings restoring = new PostgresSettings(new TreeMap<>(), archive, List.of());
             assertThatThrownBy(() -> interrupted.rewindFrom(restoring, b.upstream(), LONG))
-                    .isInstanceOf(PostgresException.class);
+                    .hasMessageContaining("is damaged")
+                    .hasMessageContaining("regentctl reinit");
             assertThat(folder.resolve("killed_rewind.arguments"))
                     .as("WAL that a former primary has no more comes from the archive")
                     .content()
@@ -100,5 +101,16 @@ class InterruptedRewindIT {
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
 
         await("streaming", () -> a.view().isStreaming());
+    }
+
+    @Test
+    void aRewindThatFailsBeforeItCopiesLeavesTheDataUsable() throws Exception {
+        PostgresSettings wrong =
+                new PostgresSettings(new TreeMap<>(), Map.of("rewind", List.of("no-such-option")), List.of());
+        assertThatThrownBy(() -> a.postgres.rewindFrom(wrong, b.upstream(), LONG))
+                .hasMessageStartingWith("pg_rewind failed");
+
+        a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
+        assertThat(a.ask("SELECT max(x) FROM t")).isEqualTo("666");
     }
 }

@@ -274,7 +274,7 @@ class PgPostgresIT {
     }
 
     @Test
-    void aCrashedPrimaryIsRecoveredComparedAndRewound() throws Exception {
+    void aCrashedPrimaryIsComparedAndRewound() throws Exception {
         a.primary();
         cloneAndStart(a, b);
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
@@ -283,9 +283,6 @@ class PgPostgresIT {
         a.sql("INSERT INTO t VALUES (666)");
         signal("KILL", a.postmasterPid());
         await("nothing lives", () -> a.living().isEmpty());
-        assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
-                .isEqualTo(Divergence.UNKNOWN);
-        a.postgres.recoverCrash(LONG);
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.DIVERGED);
         b.keepSlotFor(a);
@@ -392,7 +389,7 @@ class PgPostgresIT {
         copyByHand(a, b);
         assertThat(b.view().standbySignal()).isFalse();
 
-        b.postgres.recoverCrash(LONG);
+        b.postgres.recoverCrashIfNeeded(LONG);
 
         assertThat(b.view().standbySignal()).isTrue();
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);

@@ -26,8 +26,13 @@ public record PostgresSettings(
      * @param names for a primary whose file has none; a standby gets none
      * @param replace the names replace those in the file, also on a standby, which is about to be promoted then
      * @param strict a server that is to become primary refuses new sessions until it is told to admit them
+     * @param key the /sync key, whose members vote in an election
      */
-    public record Synchronous(StandbyNames names, boolean replace, boolean strict) {
+    public record Synchronous(StandbyNames names, boolean replace, boolean strict, Optional<SyncView> key) {
+
+        public Synchronous(StandbyNames names, boolean replace, boolean strict) {
+            this(names, replace, strict, Optional.empty());
+        }
 
         /** The names to write to a file that has these. */
         public StandbyNames after(StandbyNames inFile, boolean standby) {
@@ -56,6 +61,14 @@ public record PostgresSettings(
 
     public boolean isStrict() {
         return synchronous.filter(Synchronous::strict).isPresent();
+    }
+
+    /** Whether other nodes may need the vote of this node to be elected. */
+    public boolean votes(NodeName node) {
+        return synchronous
+                .flatMap(Synchronous::key)
+                .filter(key -> key.isMember(node))
+                .isPresent();
     }
 
     public boolean replacesNames() {

@@ -189,6 +189,11 @@ public record PostgresView(
                     || state.equals("in crash recovery");
         }
 
+        /** Until the first checkpoint on a new timeline, only the minimum recovery point names it. */
+        public Timeline latestTimeline() {
+            return minRecoveryTimeline.filter(timeline::isBefore).orElse(timeline);
+        }
+
         /** It was a primary (or is recovering from having been one) and did not end cleanly. */
         public boolean crashedAsPrimary() {
             return wasPrimary() && !cleanlyShutDown();
@@ -285,6 +290,11 @@ public record PostgresView(
 
     public boolean isReplica() {
         return role.equals(Optional.of(Role.REPLICA));
+    }
+
+    /** A standby that does not accept connections. It may replay and stream WAL all the same. */
+    public boolean isStartingStandby() {
+        return process == Process.STARTING && standbySignal;
     }
 
     public boolean isStreaming() {

@@ -69,7 +69,7 @@ public record Settings(
             return postgres;
         }
         StandbyNames names = key.orElseGet(() -> SyncView.of(Map.of())).leastNames(sync);
-        return postgres.with(new PostgresSettings.Synchronous(names, false, sync.strict()));
+        return postgres.with(new PostgresSettings.Synchronous(names, false, sync.strict(), key));
     }
 
     /** Whether an entry of ignore_slots matches this slot: every property that the entry gives must be that of the slot. */

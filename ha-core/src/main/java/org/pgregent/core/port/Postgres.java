@@ -109,8 +109,8 @@ public interface Postgres {
             throws PostgresException, InterruptedException;
 
     /**
-     * Whether the WAL of this node (running as standby, or stopped cleanly) left the path of the leader's timeline. Asks the
-     * leader over a replication connection.
+     * Whether the WAL of this node (a standby, or stopped in any way) left the path of the leader's timeline. Asks the
+     * leader over a replication connection, and changes nothing.
      */
     Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException;
@@ -119,8 +119,11 @@ public interface Postgres {
     void rewindFrom(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Recovers a stopped, crashed folder in single-user mode, so that it is shut down cleanly. */
-    void recoverCrash(Duration timeout) throws PostgresException, InterruptedException;
+    /**
+     * Recovers a crashed primary in single-user mode if it could not accept connections as a standby without an upstream. Otherwise
+     * the data directory is left unchanged.
+     */
+    void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException;
 
     /** Renames the stopped data folder to {@code <data_dir>.failed}, with a number if that is taken. */
     void setAside() throws PostgresException, InterruptedException;

@@ -7,6 +7,7 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView.Divergence;
@@ -19,7 +20,8 @@ final class Following {
     private Following() {}
 
     static Optional<Decision> wrongUpstream(Situation s) {
-        if (!s.postgres().isReplica() || s.backingOff(TaskKind.FOLLOW)) {
+        boolean standby = s.postgres().isReplica() || s.postgres().isStartingStandby();
+        if (!standby || !s.anotherLeads() || s.backingOff(TaskKind.FOLLOW)) {
             return Optional.empty();
         }
         Optional<Upstream> wanted = s.wantedUpstream();
@@ -29,7 +31,10 @@ final class Following {
                         .map(u -> u.host().equals(w.host()) && u.port() == w.port())
                         .orElse(false))
                 .orElse(s.postgres().upstream().isEmpty());
-        if (!known || right) {
+        // Before PostgreSQL 13, a new primary_conninfo takes a restart.
+        boolean wouldResume =
+                isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
+        if (!known || right || wouldResume) {
             return Optional.empty();
         }
         return s.start(
@@ -39,43 +44,104 @@ final class Following {
     }
 
     /**
+     * A standby may be unable to accept connections until it receives more WAL: a base backup that was taken during a transaction
+     * with more than 64 subtransactions, for example. So it must follow a new leader while it starts. It may also have diverged.
+     * Its position is known only from pg_control, which lags, so the comparison is repeated.
+     */
+    static Optional<Decision> whileStarting(Situation s) {
+        if (!s.postgres().isStartingStandby()) {
+            return Optional.empty();
+        }
+        Optional<Decision> follow = wrongUpstream(s);
+        if (follow.isPresent() || !s.leaderIsUp() || s.paused()) {
+            return follow;
+        }
+        Optional<RecoveryMemory.Verdict> verdict = verdict(s);
+        if (verdict.filter(v -> v.divergence() == Divergence.DIVERGED).isPresent()) {
+            return stopForRewind(s);
+        }
+        boolean recent = verdict.filter(v ->
+                        s.now().since(v.sinceNanos()).compareTo(s.settings().ttl()) < 0)
+                .isPresent();
+        return recent || isOnLeadersTimeline(s, s.postgres().control().map(Control::latestTimeline))
+                ? Optional.empty()
+                : compare(s);
+    }
+
+    /**
      * A replica does not stream although the leader is up. It may have WAL of the former timeline that the leader never got. So
      * the timelines are compared, once for each leader and timeline. In pause no comparison begins, but what one found before is
      * mended.
      */
     static Optional<Decision> notStreaming(Situation s) {
-        if (!s.postgres().isReplica() || s.postgres().isStreaming() || !s.leaderIsUp()) {
+        if (!s.postgres().isReplica() || s.postgres().isStreaming() || !s.leaderIsUp() || isPausedByOperator(s)) {
             return Optional.empty();
         }
-        Optional<Upstream> leader = s.leaderMember().flatMap(MemberView::asUpstream);
-        Optional<RecoveryMemory.Verdict> verdict = s.memory()
-                .recovery()
-                .verdict()
-                .filter(v -> v.rival().equals(s.rival().orElseThrow()));
-        if (verdict.map(RecoveryMemory.Verdict::divergence).equals(Optional.of(Divergence.DIVERGED))) {
-            return s.start(
-                    new Action.StopPostgres(false),
-                    "this replica's WAL left the path of leader %s: stopping it for pg_rewind"
-                            .formatted(s.rival().orElseThrow().leader()));
+        Optional<RecoveryMemory.Verdict> verdict = verdict(s);
+        if (verdict.filter(v -> v.divergence() == Divergence.DIVERGED).isPresent()) {
+            return stopForRewind(s);
         }
-        if (s.paused()) {
+        if (s.paused() || isOnLeadersTimeline(s, s.postgres().wal().timeline())) {
             return Optional.empty();
         }
-        boolean sameTimeline =
-                s.postgres().wal().timeline().equals(s.rival().orElseThrow().timeline());
-        if (verdict.isPresent() && !sameTimeline) {
-            return restartOnce(s, verdict.get());
-        }
-        if (verdict.isPresent() || leader.isEmpty() || sameTimeline || s.backingOff(TaskKind.CHECK_DIVERGENCE)) {
+        return verdict.isPresent() ? restartOnce(s, verdict.get()) : compare(s);
+    }
+
+    /** A restart would resume replay. The operator may have paused it to save a table that was dropped on the primary. */
+    private static boolean isPausedByOperator(Situation s) {
+        return s.postgres().wal().replayPaused()
+                && s.postgres().wal().shortage().isEmpty();
+    }
+
+    /** What helps a standby that has received no WAL for one ttl although the leader is up; empty in all other cases. */
+    static Optional<String> remedy(Situation s) {
+        boolean stands = s.memory()
+                .race()
+                .received()
+                .filter(last ->
+                        s.now().since(last.sinceNanos()).compareTo(s.settings().ttl()) > 0)
+                .isPresent();
+        if (!stands
+                || !s.postgres().isReplica()
+                || s.postgres().isStreaming()
+                || !s.leaderIsUp()
+                || s.node().tags().noStream()) {
             return Optional.empty();
         }
+        return Optional.of(isPausedByOperator(s) ? Remedies.REPLAY_PAUSED : Remedies.NOT_STREAMING);
+    }
+
+    /** The result of the last comparison, if that was with the present leader and timeline. */
+    static Optional<RecoveryMemory.Verdict> verdict(Situation s) {
+        return s.memory().recovery().verdict().filter(v -> s.rival().equals(Optional.of(v.rival())));
+    }
+
+    private static boolean isOnLeadersTimeline(Situation s, Optional<Timeline> own) {
+        return own.equals(s.rival().orElseThrow().timeline());
+    }
+
+    private static Optional<Decision> stopForRewind(Situation s) {
         return s.start(
-                new Action.CheckDivergence(leader.get()),
-                "not streaming from leader %s on timeline %s: comparing timelines"
-                        .formatted(
-                                leader.get().name(),
-                                s.rival().get().timeline().map(Object::toString).orElse("unknown")),
-                s.memory().with(s.memory().recovery().comparing(s.rival())));
+                new Action.StopPostgres(false),
+                "this replica's WAL left the path of leader %s: stopping it for pg_rewind"
+                        .formatted(s.rival().orElseThrow().leader()));
+    }
+
+    private static Optional<Decision> compare(Situation s) {
+        return s.leaderMember()
+                .flatMap(MemberView::asUpstream)
+                .filter(leader -> !s.backingOff(TaskKind.CHECK_DIVERGENCE))
+                .flatMap(leader -> s.start(
+                        new Action.CheckDivergence(leader),
+                        "not streaming from leader %s on timeline %s: comparing timelines"
+                                .formatted(
+                                        leader.name(),
+                                        s.rival()
+                                                .orElseThrow()
+                                                .timeline()
+                                                .map(Object::toString)
+                                                .orElse("unknown")),
+                        s.memory().with(s.memory().recovery().comparing(s.rival()))));
     }
 
     /**

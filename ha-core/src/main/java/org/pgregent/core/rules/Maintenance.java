@@ -182,7 +182,8 @@ final class Maintenance {
     }
 
     static Optional<Decision> nothing(Situation s) {
-        return s.waitBecause(sentence(s));
+        return s.waitBecause(sentence(s))
+                .map(decision -> Following.remedy(s).map(decision::withRemedy).orElse(decision));
     }
 
     private static String sentence(Situation s) {

@@ -43,10 +43,11 @@ final class Recovery {
                 && s.memory().fencing().outageStopped()
                 && !s.node().guard().isArmed()
                 && !s.backingOff(TaskKind.START_REPLICA)) {
-            return s.start(
-                    new Action.StartReplica(Optional.empty()),
-                    "DCS is not accessible: starting read-only, without a leader to follow"
-                            + s.lastFailure(TaskKind.START_REPLICA));
+            return recoverCrash(s)
+                    .or(() -> s.start(
+                            new Action.StartReplica(Optional.empty()),
+                            "DCS is not accessible: starting read-only, without a leader to follow"
+                                    + s.lastFailure(TaskKind.START_REPLICA)));
         }
         return s.waitBecause("DCS is not accessible", soon);
     }
@@ -77,6 +78,7 @@ final class Recovery {
     static Optional<Decision> starting(Situation s) {
         return s.postgres().process() == Process.STARTING
                 ? s.waitBecause("Still starting up as a standby.", Duration.ofSeconds(1))
+                        .map(wait -> s.nobodyLeads() ? wait.withRemedy(Remedies.NO_WAL_TO_OPEN) : wait)
                 : Optional.empty();
     }
 
@@ -88,27 +90,21 @@ final class Recovery {
         if (leader.isEmpty() || s.rival().isEmpty()) {
             return s.waitBecause("waiting for the leader to say where to connect to", Duration.ofSeconds(1));
         }
-        Optional<Divergence> verdict = s.memory()
-                .recovery()
-                .verdict()
-                .filter(v -> v.rival().equals(s.rival().get()))
-                .map(RecoveryMemory.Verdict::divergence);
+        Optional<Divergence> verdict = Following.verdict(s).map(RecoveryMemory.Verdict::divergence);
         Control control = s.postgres().control().orElse(null);
         if (control == null) {
             return controlUnread(s);
         }
         boolean wasPrimary = control.wasPrimary() && !s.postgres().standbySignal();
-        if (wasPrimary && control.cleanlyShutDown() && s.timelineBegunByAnother(control.timeline())) {
-            return twin(s, control);
-        }
         if (verdict.equals(Optional.of(Divergence.DIVERGED))) {
-            return diverged(s, leader.get(), control);
+            return (mayBeTwin(s, control) ? twin(s, control) : diverged(s, leader.get(), control))
+                    .map(decision -> decision.withRemedy(Remedies.DIVERGED));
         }
         boolean doubtful = wasPrimary || verdict.isEmpty() && mayHaveLeftThePath(s, control);
         if (!doubtful || verdict.equals(Optional.of(Divergence.NONE))) {
             return startFollowing(s);
         }
-        return compareFirst(s, leader.get(), control);
+        return compareFirst(s, leader.get());
     }
 
     /**
@@ -123,9 +119,7 @@ final class Recovery {
             // It was recovered in single-user mode before a pg_rewind that failed, and so has WAL of its own.
             return true;
         }
-        boolean comparable = (control.state().equals("shut down in recovery")
-                        || control.state().equals("in archive recovery"))
-                && control.minRecoveryEnd().isPresent();
+        boolean comparable = control.wasPrimary() || control.minRecoveryEnd().isPresent();
         boolean foundBefore = s.memory()
                 .recovery()
                 .verdict()
@@ -154,23 +148,14 @@ final class Recovery {
     }
 
     /**
-     * A former primary may have WAL that no other node has. A crashed one must recover first: only then it is known where its WAL
-     * ends.
+     * A former primary may have WAL that no other node has. A crashed one is compared as it is: crash recovery would write a
+     * checkpoint, and so cause the divergence that the comparison looks for.
      */
-    private static Optional<Decision> compareFirst(Situation s, Upstream leader, Control control) {
+    private static Optional<Decision> compareFirst(Situation s, Upstream leader) {
         if (!s.leaderIsUp()) {
             return s.waitBecause(
                     "waiting for leader %s to be up before comparing timelines".formatted(leader.name()),
                     Duration.ofSeconds(1));
-        }
-        if (control.crashedAsPrimary()) {
-            return s.backingOff(TaskKind.CRASH_RECOVERY)
-                    ? s.waitBecause(
-                            "waiting before the next try of crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
-                            Duration.ofSeconds(1))
-                    : s.start(
-                            new Action.RecoverCrash(),
-                            "doing crash recovery in a single user mode" + s.lastFailure(TaskKind.CRASH_RECOVERY));
         }
         if (s.backingOff(TaskKind.CHECK_DIVERGENCE)) {
             return s.waitBecause(
@@ -191,6 +176,11 @@ final class Recovery {
         // remove_data_directory_on_diverged_timelines counts if pg_rewind is impossible, and also if it failed.
         boolean mayRemove = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore)
                 || s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
+        if (mayRemove && s.memory().recovery().wroteCheckpoint()) {
+            return s.waitBecause(
+                    diverged + ", perhaps only by the checkpoint of its crash recovery, so the data directory is not"
+                            + " removed automatically: reinitialise this node");
+        }
         if (mayRemove && !s.paused()) {
             if (s.backingOff(TaskKind.REMOVE_DATA)) {
                 return s.waitBecause(diverged + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
@@ -213,8 +203,7 @@ final class Recovery {
         }
         if (s.backingOff(TaskKind.REWIND)) {
             return s.waitBecause(
-                    diverged + "; the data folder is kept, pg_rewind is tried again soon"
-                            + s.lastFailure(TaskKind.REWIND),
+                    diverged + "; pg_rewind is tried again soon" + s.lastFailure(TaskKind.REWIND),
                     Duration.ofSeconds(1));
         }
         return s.start(
@@ -224,7 +213,7 @@ final class Recovery {
 
     /**
      * This node was promoted and died before it was on record. Another one was promoted from the same point, and PostgreSQL gave
-     * both timelines the same number: neither the comparison nor pg_rewind can tell them apart.
+     * both timelines the same number: pg_rewind cannot tell them apart.
      */
     private static Optional<Decision> twin(Situation s, Control control) {
         Optional<Upstream> leader = s.leaderMember().flatMap(MemberView::asUpstream);
@@ -235,54 +224,70 @@ final class Recovery {
                 ? s.start(
                         new Action.RemoveData(leader.get()),
                         "reinitializing due to diverged timelines: " + twinOf(control))
-                : leftAlone(s, twinOf(control));
+                : s.waitBecause(twinOf(control)
+                        + ", which pg_rewind cannot mend. The data folder is kept as it is: reinitialise this node, or allow"
+                        + " the removal of the data folder in the dynamic configuration. If the other one was this node under a former"
+                        + " name, delete the history key instead");
     }
 
     private static String twinOf(Control control) {
         return "this node and another one both began timeline %d, and the cluster went on with the other's"
-                .formatted(control.timeline().number());
+                .formatted(control.latestTimeline().number());
     }
 
-    private static Optional<Decision> leftAlone(Situation s, String twin) {
-        return s.waitBecause(twin
-                + ", which pg_rewind cannot mend. The data folder is kept as it is: reinitialise this node, or allow"
-                + " the removal of the data folder in the dynamic configuration. If the other one was this node under a former"
-                + " name, delete the history key instead");
+    /** This was a primary on a timeline that another node began, according to the history key. It may also be a copy of that node. */
+    private static boolean mayBeTwin(Situation s, Control control) {
+        return control.wasPrimary()
+                && !s.postgres().standbySignal()
+                && s.timelineBegunByAnother(control.latestTimeline());
     }
 
     /**
-     * This was a primary, and by the history key another node began the present timeline. After a start as standby that could no
-     * longer be seen, and with a timeline of the same number this node might win a race. A crashed one must recover first: only
-     * then its timeline is known.
+     * A crashed primary is about to start as a standby without an upstream. If a transaction with more than 64 subtransactions was
+     * open, it would never accept connections, and neither might the other standbys. Only then does the task recover it in
+     * single-user mode, because the checkpoint makes it diverge if another node is promoted first.
      */
-    private static Optional<Decision> primaryBesideTheRecord(Situation s) {
-        Control control = s.postgres().control().orElse(null);
-        if (control == null) {
-            return controlUnread(s);
-        }
-        if (!control.wasPrimary() || s.postgres().standbySignal() || !s.anotherBeganThePresentTimeline()) {
+    private static Optional<Decision> recoverCrash(Situation s) {
+        boolean crashed =
+                s.postgres().control().filter(Control::crashedAsPrimary).isPresent()
+                        && !s.postgres().standbySignal();
+        boolean checked = s.node()
+                .task()
+                .filter(last -> last.kind() == TaskKind.CRASH_RECOVERY && last.phase() == TaskView.Phase.DONE)
+                .isPresent();
+        if (!crashed || checked) {
             return Optional.empty();
         }
-        if (control.crashedAsPrimary()) {
-            return s.backingOff(TaskKind.CRASH_RECOVERY)
-                    ? s.waitBecause(
-                            "waiting before the next try of crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
-                            Duration.ofSeconds(1))
-                    : s.start(
-                            new Action.RecoverCrash(),
-                            "doing crash recovery in a single user mode" + s.lastFailure(TaskKind.CRASH_RECOVERY));
-        }
-        // No data is deleted while no node leads: it may be the only copy.
-        return s.timelineBegunByAnother(control.timeline()) ? leftAlone(s, twinOf(control)) : Optional.empty();
+        return s.backingOff(TaskKind.CRASH_RECOVERY)
+                ? s.waitBecause(
+                        "waiting before the next try of crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
+                        Duration.ofSeconds(1))
+                : s.start(
+                        new Action.RecoverCrash(),
+                        "doing crash recovery in a single user mode, unless PostgreSQL can open as a standby without it"
+                                + s.lastFailure(TaskKind.CRASH_RECOVERY));
     }
 
     static Optional<Decision> startForTheRace(Situation s) {
         if (!s.postgres().isStopped() || !s.hasData() || !s.nobodyLeads()) {
             return Optional.empty();
         }
-        Optional<Decision> elsewhere = primaryBesideTheRecord(s);
-        if (elsewhere.isPresent()) {
-            return elsewhere;
+        Control control = s.postgres().control().orElse(null);
+        if (control == null) {
+            return controlUnread(s);
+        }
+        Optional<Decision> recovery = recoverCrash(s);
+        if (recovery.isPresent()) {
+            return recovery;
+        }
+        if (s.anotherBeganThePresentTimeline() && mayBeTwin(s, control)) {
+            // As a standby it could no longer be recognized, and might win the election. No data is deleted while no
+            // node leads.
+            return s.waitBecause(
+                    ("this data directory was a primary on timeline %s, which another node began. It is a copy of that node, or"
+                                    + " two nodes both began timeline %<s; it is not started before it can be compared with a leader."
+                                    + " If it has the only copy of the data, delete the history key")
+                            .formatted(control.latestTimeline()));
         }
         return s.backingOff(TaskKind.START_REPLICA)
                 ? s.waitBecause(

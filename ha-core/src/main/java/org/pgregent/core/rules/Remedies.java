@@ -23,6 +23,19 @@ final class Remedies {
     static final String STANDBY_START = SERVER_LOG
             + " If replay makes no progress and the leader is healthy, replace this node's data with 'regentctl reinit'.";
 
+    static final String NO_WAL_TO_OPEN = SERVER_LOG
+            + " If replay has ended and the standby still accepts no connections, it needs WAL from a primary: start the former primary."
+            + " If that is lost, run 'regentctl pause', 'pg_ctl promote' on the standby with the most WAL, and 'regentctl resume'.";
+
+    static final String NOT_STREAMING = "This standby does not stream from the leader. " + SERVER_LOG
+            + " If the WAL that it needs has been removed, replace this node's data with 'regentctl reinit'.";
+
+    static final String REPLAY_PAUSED =
+            "This standby does not stream, because its replay was paused. When you are done, run SELECT pg_wal_replay_resume() on it.";
+
+    static final String DIVERGED =
+            "Unless you can remove that cause, replace this node's data with 'regentctl reinit'. Copy it first if it may have commits that the leader lacks.";
+
     static final String FAILSAFE =
             "Start a member of the /failsafe key. If the former primary is certainly down, you can delete that key instead.";
 

@@ -118,6 +118,7 @@ public final class RuleBook {
                                     RestartAsLeader::comeBack)
                             .withRemedy(Remedies.LEADER_START)
                             .notInPause(),
+                    rule("a standby that is still starting follows the leader, too", Following::whileStarting),
                     rule("while PostgreSQL starts, wait for it", Recovery::starting)
                             .withRemedy(Remedies.STANDBY_START),
                     rule("another node leads: start as its replica, after pg_rewind if needed", Recovery::rejoin)

@@ -30,6 +30,18 @@ final class RunningTask {
         if (task.kind() == TaskKind.PRE_PROMOTE && s.cluster().reachable() && !s.iLead()) {
             return s.then(new Action.CancelTask(), "lost leader before promote");
         }
+        if (task.kind() == TaskKind.CRASH_RECOVERY && s.anotherLeads()) {
+            return s.then(
+                    new Action.CancelTask(),
+                    "another node leads: canceling crash recovery before it writes a checkpoint");
+        }
+        boolean awaitsStandby = task.kind() == TaskKind.START_REPLICA || task.kind() == TaskKind.RESTART_REPLICA;
+        // Following takes the place of that task; the server goes on starting.
+        Optional<Decision> follow =
+                awaitsStandby && s.postgres().isStartingStandby() ? Following.wrongUpstream(s) : Optional.empty();
+        if (follow.isPresent()) {
+            return follow;
+        }
         if (task.kind() == TaskKind.RESTART_REPLICA) {
             Optional<Decision> calledOff = restartCalledOff(s, task);
             if (calledOff.isPresent()) {

@@ -58,6 +58,7 @@ import org.pgregent.core.model.Versioned;
  * settings slots ignore_slots=type:logical,name:a     (slots: perm, which is physical; slots=a:logical: others)
  * node … tl=2 fork=70                                 (where it left timeline 1; by history=1 the cluster did at 50)
  * node replica short                                  (replay has paused: the primary has a higher max_connections)
+ * node replica replay-paused                          (by an operator)
  * node … started=-60s pending order=restart/role:replica
  * node … task=STOP/DONE since=20s                     (without a phase the task is running)
  * memory … unseen=25s away back=2s decided=100 onceMore
@@ -393,7 +394,7 @@ final class Scenario {
                                         ? Optional.empty()
                                         : timeline.or(() -> Optional.of(new Timeline(1))),
                                 Optional.empty(),
-                                node.has("short"),
+                                node.has("short") || node.has("replay-paused"),
                                 Optional.empty(),
                                 node.has("short") ? Optional.of("max_connections = 200, here 100") : Optional.empty())
                         : PostgresView.Wal.UNKNOWN;
@@ -550,7 +551,7 @@ final class Scenario {
                         Optional.empty()),
                 promotionMemory(),
                 handoverMemory(),
-                new RecoveryMemory(Optional.empty(), verdict()),
+                new RecoveryMemory(Optional.empty(), verdict(), memory.has("wroteCheckpoint")),
                 restartMemory(),
                 SyncWords.leader(memory, node),
                 SyncWords.standby(memory),

@@ -44,6 +44,15 @@ enum Fault {
     LEADER_KEY_DELETED,
     /** {@code pre_promote} or {@code before_stop} fails, is slow, or hangs. */
     SCRIPTS,
+    /**
+     * A transaction on the primary has more than 64 subtransactions. A standby that starts within its WAL accepts no connections
+     * until it has received the end of that transaction. Often the power fails meanwhile.
+     */
+    SUBTRANSACTIONS,
+    /** PostgreSQL crashes, and its recovery takes minutes. */
+    LONG_RECOVERY,
+    /** All machines lose power. The primary's comes back last, sometimes minutes after the others. */
+    POWER_FAILURE,
     /** Agent, PostgreSQL and guard are frozen for less than half of the guard's kill margin. */
     MACHINE_STALL,
     /** Agent, PostgreSQL and guard are frozen for long. No software on that machine can help, so no guarantee covers it. */

@@ -130,6 +130,12 @@ final class Faults {
             case POSTGRES_CRASH -> crashPostgres(victim);
             case POSTGRES_SILENT ->
                 say(victim, "PostgreSQL does not answer the agent", () -> victim.postgres().silentUntil = until);
+            case SUBTRANSACTIONS -> subtransactions(node);
+            case LONG_RECOVERY -> {
+                victim.postgres().recoveryNanos = 60 * SECOND + chance.nextLong(300 * SECOND);
+                crashPostgres(victim);
+            }
+            case POWER_FAILURE -> powerFailure();
             case MACHINE_STALL -> stall(victim);
             case NODE_CRASH -> {
                 strikes.withThePrimary(victim);
@@ -219,6 +225,34 @@ final class Faults {
     private void crashPostgres(SimNode node) {
         if (node.postgres().isAlive()) {
             say(node, "PostgreSQL crashes", () -> node.postgres().kill("crashed"));
+        }
+    }
+
+    private void subtransactions(SimNode other) {
+        cluster.primary()
+                .filter(primary -> !primary.postgres().sync.clientsHeld)
+                .ifPresent(primary -> {
+                    say(primary, "a transaction has many subtransactions", () -> primary.postgres()
+                            .overflowsFor(duration() + 10 * SECOND));
+                    cluster.scheduler().after(SECOND + chance.nextLong(5 * SECOND), () -> {
+                        if (isOn() && chance.nextBoolean()) {
+                            powerFailure();
+                        } else if (isOn()) {
+                            cluster.liveness().disturbed();
+                            crashPostgres(other);
+                        }
+                    });
+                });
+    }
+
+    private void powerFailure() {
+        long back = cluster.scheduler().now() + chance.nextLong(10 * SECOND);
+        Optional<SimNode> primary = cluster.primary();
+        for (SimNode node : cluster.nodes()) {
+            boolean late = primary.equals(Optional.of(node)) && chance.nextBoolean();
+            long until = back + chance.nextLong((late ? 240 : 5) * SECOND);
+            cluster.liveness().disturbedUntil(until);
+            crashMachine(node, until);
         }
     }
 

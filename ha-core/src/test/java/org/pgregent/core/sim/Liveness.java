@@ -66,7 +66,7 @@ final class Liveness {
                 || cluster.store().isOut()
                 || cluster.store().isElecting()
                 || isHalfCutOff()
-                || living.stream().anyMatch(node -> node.postgres().sync.isReplaying())
+                || leaderMayRecover(living)
                 || troubledUntil > now;
         if (excused) {
             disturbed();
@@ -90,6 +90,8 @@ final class Liveness {
         living.stream()
                 .filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable"))))
                 .filter(node -> REASONS.stream().noneMatch(node::says))
+                // Only a primary can send the WAL that such a standby needs; a former primary can write it itself.
+                .filter(node -> !node.postgres().awaitsSnapshot() || node.postgres().startedAloneAfterCrash)
                 // A node without data cannot lead; it waits for a leader to copy from.
                 .filter(node -> node.postgres().folder == DataDir.PRESENT
                         || !cluster.ledger().hadLeader())
@@ -102,6 +104,26 @@ final class Liveness {
                                         (now - primaryAt) / SECOND,
                                         node.name(),
                                         node.said())));
+    }
+
+    /** The leader's crash recovery may take primary_start_timeout, and any time if no standby could take over. */
+    private boolean leaderMayRecover(List<SimNode> living) {
+        return cluster.store()
+                .holder()
+                .map(holder -> cluster.node(holder.node()).postgres())
+                .filter(leader -> leader.recoveryNanos > 0)
+                .filter(leader -> cluster.scheduler().now() - leader.startedAt < Setup.PRIMARY_START_TIMEOUT * SECOND
+                        || living.stream().noneMatch(node -> couldReplace(node, leader))
+                        || cluster.promise().isActive() && !cluster.promise().canElect(living))
+                .isPresent();
+    }
+
+    private static boolean couldReplace(SimNode node, PgServer leader) {
+        PgServer standby = node.postgres();
+        return standby.isReplica()
+                && !node.tags().noFailover()
+                && standby.wal.branch().timeline() == leader.wal.branch().timeline()
+                && leader.wal.lsn() - standby.wal.lsn() <= Setup.MAXIMUM_LAG;
     }
 
     /**
@@ -128,11 +150,14 @@ final class Liveness {
                 + 10 * SECOND;
     }
 
+    /** A node that still replays its WAL cannot lead or vote yet. That does not excuse the others. */
     private boolean isLiving(SimNode node) {
         return node.agentAnswers()
                 && cluster.network()
                         .openBothWays(node.index(), cluster.network().store())
                 && !node.postgres().diskFull()
+                && !node.postgres().sync.isReplaying()
+                && node.postgres().recoveryNanos == 0
                 && !node.postgres().isSilent();
     }
 }

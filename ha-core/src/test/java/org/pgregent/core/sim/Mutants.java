@@ -14,6 +14,7 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.core.sim.Branch.Point;
 import org.pgregent.core.sim.Wrappers.OtherDcs;
@@ -39,9 +40,34 @@ final class Mutants {
         all.addAll(scripts());
         all.addAll(FailsafeMutants.all());
         all.addAll(plain());
+        all.addAll(recovery());
         all.addAll(RuleMutants.all());
         all.addAll(SyncMutants.all());
         return all;
+    }
+
+    private static List<Mutant> recovery() {
+        return List.of(
+                Mutant.ports(
+                        "never-recovers-alone",
+                        Invariant.LEADER_IN_TIME,
+                        "a crashed primary is started as a standby although it cannot open as one",
+                        (node, p) -> Wrappers.changing(p, "recoverCrashIfNeeded", (real, args, call) -> null)),
+                Mutant.ports(
+                        "follows-only-when-open",
+                        Invariant.CONVERGES,
+                        "a standby that is still starting keeps its primary_conninfo",
+                        (node, p) -> Wrappers.changing(p, "follow", (real, args, call) -> {
+                            if (!node.postgres().isReplica()) {
+                                throw new PostgresException("the standby is not open");
+                            }
+                            return call.call();
+                        })),
+                Mutant.world(
+                        "sync-abstains-for-ever",
+                        Invariant.SYNC_ELECTS,
+                        "a standby without an upstream has no primary_conninfo, and so reports no receive position",
+                        cluster -> cluster.nodes().forEach(node -> node.postgres().sync.omitsConninfo = true)));
     }
 
     static Optional<Mutant> named(String name) {

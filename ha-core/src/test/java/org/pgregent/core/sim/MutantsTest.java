@@ -61,7 +61,7 @@ class MutantsTest {
         return switch (mutant.name()) {
             case "sync-map" -> "synchronous,failsafe";
             case "sync-members" -> "on,no-failsafe";
-            case "sync-votes", "sync-outsider" -> "quorum,no-failsafe";
+            case "sync-votes", "sync-outsider", "sync-abstains-for-ever" -> "quorum,no-failsafe";
             case "sync-never-empty", "sync-gate-restart", "sync-gate-promotion", "sync-new-line" ->
                 "strict,no-failsafe";
             default ->

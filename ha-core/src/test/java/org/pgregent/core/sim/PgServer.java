@@ -61,6 +61,15 @@ final class PgServer {
     /** Until then PostgreSQL does not answer the agent's queries. */
     long silentUntil;
 
+    /** How long the next crash recovery takes, at least. One that is interrupted begins again. */
+    long recoveryNanos;
+
+    /** This standby has replayed its WAL and streams, but accepts no connections: see {@link Fault#SUBTRANSACTIONS}. */
+    private boolean awaitsSnapshot;
+
+    /** A crashed primary was started as a standby without an upstream. */
+    boolean startedAloneAfterCrash;
+
     /** How long a promotion has to replay WAL, at least. */
     long backlogNanos;
 
@@ -150,6 +159,25 @@ final class PgServer {
         return state == State.RUNNING && role.equals(Optional.of(Role.REPLICA));
     }
 
+    boolean awaitsSnapshot() {
+        return awaitsSnapshot && state == State.STARTING;
+    }
+
+    boolean takesWal() {
+        return isReplica() || awaitsSnapshot();
+    }
+
+    /** This primary runs a transaction with many subtransactions. */
+    void overflowsFor(long nanos) {
+        Branch branch = wal.branch();
+        cluster.replication().setOverflowed(wal, true);
+        scheduler.after(nanos, () -> {
+            if (state == State.RUNNING && !standbySignal && wal.branch().equals(branch)) {
+                cluster.replication().setOverflowed(wal, false);
+            }
+        });
+    }
+
     /** PostgreSQL is primary, or will be without any further command. */
     boolean isPrimaryOrBecoming() {
         return isAlive() && (promoting || !standbySignal);
@@ -197,11 +225,16 @@ final class PgServer {
         wal = null;
         control = "";
         standbySignal = false;
+        recoveryNanos = 0;
         slots.clear();
     }
 
     /** pg_ctl start; false if the postmaster ends at once. */
     boolean start(boolean asPrimary, Optional<Upstream> from) {
+        startedAloneAfterCrash = !standbySignal
+                && !control.startsWith("shut down")
+                && from.isEmpty()
+                && !node.tags().noStream();
         standbySignal = !asPrimary;
         upstream = asPrimary ? Optional.empty() : from;
         if (diskFull()) {
@@ -212,6 +245,7 @@ final class PgServer {
             control = "in crash recovery";
         }
         state = State.STARTING;
+        awaitsSnapshot = false;
         role = Optional.empty();
         promoting = false;
         stubborn = false;
@@ -220,22 +254,47 @@ final class PgServer {
         postmaster++;
         startedAt = scheduler.now();
         long took = 200 * MILLI + cluster.chance().nextLong((crashed ? 4000 : 1200) * MILLI);
-        later(took, () -> started(asPrimary));
+        recoveryNanos = crashed ? recoveryNanos : 0;
+        later(took, () -> recover(asPrimary));
         cluster.trace().add(node.name(), "postgres: starting as " + (asPrimary ? "primary" : "standby") + " at " + wal);
         node.guard().sawPostmaster();
         return true;
     }
 
+    private void recover(boolean asPrimary) {
+        if (scheduler.now() - startedAt < recoveryNanos) {
+            later(1000 * MILLI, () -> recover(asPrimary));
+        } else {
+            endRecovery();
+            started(asPrimary);
+        }
+    }
+
+    private void endRecovery() {
+        if (recoveryNanos > 0) {
+            recoveryNanos = 0;
+            cluster.liveness().disturbed();
+        }
+    }
+
+    void openIfPossible() {
+        if (awaitsSnapshot() && !node.isFrozen() && !cluster.replication().isOverflowed(wal)) {
+            state = State.RUNNING;
+            role = Optional.of(Role.REPLICA);
+        }
+    }
+
     private void started(boolean asPrimary) {
-        state = State.RUNNING;
         if (asPrimary) {
+            state = State.RUNNING;
             wal = new Point(
                     cluster.newBranch(wal.branch().timeline(), wal.branch(), wal.lsn()), wal.lsn() + RECORD_BYTES);
             checkpointed();
             becamePrimary("started");
         } else {
-            role = Optional.of(Role.REPLICA);
             control = "in archive recovery";
+            awaitsSnapshot = true;
+            openIfPossible();
         }
     }
 
@@ -375,6 +434,7 @@ final class PgServer {
     /** A primary's clean shutdown waits until the connected standbys have received all WAL, including the shutdown checkpoint. */
     private void writeShutdownCheckpoint() {
         if (role.equals(Optional.of(Role.PRIMARY))) {
+            cluster.replication().setOverflowed(wal, false);
             wal = new Point(wal.branch(), wal.lsn() + RECORD_BYTES);
             cluster.replication().flushFrom(node);
             checkpointed();
@@ -386,6 +446,7 @@ final class PgServer {
 
     /** Crash recovery in single-user mode leaves a clean folder that is one record longer. */
     void recovered() {
+        endRecovery();
         wal = new Point(cluster.newBranch(wal.branch().timeline(), wal.branch(), wal.lsn()), wal.lsn() + RECORD_BYTES);
         checkpointed();
         control = "shut down";

@@ -7,6 +7,7 @@ import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
@@ -51,9 +52,18 @@ final class PgSync {
 
     long replaysUntil;
 
+    /** restore_command takes seconds to fail, so only an attempt to stream shows that replay has ended. */
+    private final boolean restoresSlowly;
+
+    private boolean triedToStream;
+
+    /** Mutant: a standby without an upstream gets no primary_conninfo. */
+    boolean omitsConninfo;
+
     PgSync(SimNode node) {
         this.node = node;
         this.chance = new SplittableRandom(node.cluster().setup().seed() * 59 + node.index());
+        this.restoresSlowly = new SplittableRandom(node.cluster().setup().seed() * 71).nextBoolean();
     }
 
     private long now() {
@@ -62,12 +72,14 @@ final class PgSync {
 
     /** As the adapter writes postgresql.conf. */
     void write(PostgresSettings settings, boolean standby) {
+        triedToStream |= settings.votes(new NodeName(node.name())) && !omitsConninfo;
         inFile = settings.synchronous()
                 .map(managed -> managed.after(inFile, standby))
                 .orElse(StandbyNames.NONE);
     }
 
     void starts(PostgresSettings settings, boolean primary) {
+        triedToStream = false;
         write(settings, !primary);
         shown = inFile;
         former.clear();
@@ -76,6 +88,13 @@ final class PgSync {
         clientsHeld = primary && settings.isStrict();
         boolean replays = !primary && settings.synchronous().isPresent() && chance.nextBoolean();
         replaysUntil = replays ? now() + chance.nextLong(node.cluster().faults().isOn() ? 40_000 * MILLI : MILLI) : 0;
+        if (replays) {
+            node.cluster().scheduler().at(replaysUntil, () -> {
+                if (replaysUntil != 0) {
+                    node.cluster().liveness().disturbed();
+                }
+            });
+        }
     }
 
     void reload() {
@@ -124,6 +143,7 @@ final class PgSync {
             slowUntil = now() + chance.nextLong(10_000 * MILLI);
         }
         replaysUntil = 0;
+        triedToStream = true;
         if (slowUntil <= now()) {
             return offered;
         }
@@ -136,6 +156,11 @@ final class PgSync {
         return replaysUntil > now()
                 && node.cluster().promise().isActive()
                 && node.postgres().isReplica();
+    }
+
+    private boolean seemsToReplay() {
+        PgServer pg = node.postgres();
+        return isReplaying() || restoresSlowly && !triedToStream && pg.upstream.isEmpty() && pg.isReplica();
     }
 
     Lsn toldPosition() {
@@ -178,6 +203,6 @@ final class PgSync {
         }
         int waiting = answers && pg.acceptsWrites() && acknowledged() < pg.wal.lsn() ? 1 : 0;
         return new SyncState(
-                answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, isReplaying());
+                answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, seemsToReplay());
     }
 }

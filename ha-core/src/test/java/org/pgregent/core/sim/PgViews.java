@@ -79,7 +79,7 @@ final class PgViews {
                 checkpoint,
                 checkpointed,
                 standby ? Optional.of(end) : Optional.empty(),
-                standby ? Optional.of(timeline) : Optional.empty(),
+                standby || !pg.isCheckpointed() ? Optional.of(timeline) : Optional.empty(),
                 node.cluster().setup().rewinds()));
     }
 

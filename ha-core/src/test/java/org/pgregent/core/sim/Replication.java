@@ -1,5 +1,10 @@
 package org.pgregent.core.sim;
 
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.sim.Branch.Point;
 import org.pgregent.core.sim.PgServer.State;
 
 /** Moves WAL from upstreams to standbys, as far as the network and their histories allow. */
@@ -10,8 +15,24 @@ final class Replication {
 
     private final SimCluster cluster;
 
+    /** For each branch, the positions from which on a transaction with many subtransactions is open, or no longer. */
+    private final Map<Branch, TreeMap<Long, Boolean>> overflows = new HashMap<>();
+
     Replication(SimCluster cluster) {
         this.cluster = cluster;
+    }
+
+    /** Applies to the WAL after this point. */
+    void setOverflowed(Point after, boolean overflowed) {
+        overflows.computeIfAbsent(after.branch(), branch -> new TreeMap<>()).put(after.lsn(), overflowed);
+    }
+
+    /** Whether a standby whose WAL ends here lacks a complete list of the running transactions. */
+    boolean isOverflowed(Point end) {
+        return Optional.ofNullable(overflows.get(end.branch()))
+                .map(changes -> changes.lowerEntry(end.lsn()))
+                .map(Map.Entry::getValue)
+                .orElse(false);
     }
 
     /** Every standby fetches WAL from its upstream once. */
@@ -21,6 +42,7 @@ final class Replication {
         }
         for (SimNode node : cluster.nodes()) {
             pull(node);
+            node.postgres().openIfPossible();
         }
         if (cluster.setup().isSynchronous()) {
             cluster.nodes().forEach(node -> node.postgres().sync.noteReplies());
@@ -31,11 +53,11 @@ final class Replication {
         PgServer standby = node.postgres();
         boolean was = standby.streaming;
         standby.streaming = false;
-        if (standby.isReplica() && node.tags().noStream() && standby.upstream.isEmpty()) {
+        if (standby.takesWal() && node.tags().noStream() && standby.upstream.isEmpty()) {
             readArchive(node);
             return;
         }
-        if (!standby.isReplica() || standby.upstream.isEmpty() || node.isFrozenForLong()) {
+        if (!standby.takesWal() || standby.upstream.isEmpty() || node.isFrozenForLong()) {
             return;
         }
         SimNode source = cluster.node(standby.upstream.get().host());
@@ -101,7 +123,7 @@ final class Replication {
         for (SimNode node : cluster.nodes()) {
             PgServer standby = node.postgres();
             if (node != source
-                    && standby.isReplica()
+                    && standby.takesWal()
                     && standby.streaming
                     && !node.isFrozen()
                     && reaches(node, source)

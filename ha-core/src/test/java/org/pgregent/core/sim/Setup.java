@@ -39,6 +39,11 @@ record Setup(
         List<Tags> tags,
         long commitBytes) {
 
+    /** In seconds. */
+    static final int PRIMARY_START_TIMEOUT = 90;
+
+    static final int MAXIMUM_LAG = 1_048_576;
+
     private static final Set<Fault> HARMLESS =
             EnumSet.of(Fault.CLEAN_RESTART, Fault.CLOCK_JUMP, Fault.STORE_ELECTION, Fault.HAND_OVER, Fault.OPERATIONS);
 
@@ -48,6 +53,9 @@ record Setup(
             Fault.LATER_MODE,
             Fault.FOREIGN_FOLDER,
             Fault.FOLDER_UNREADABLE);
+
+    private static final Set<Fault> OF_RECOVERY =
+            EnumSet.of(Fault.SUBTRANSACTIONS, Fault.LONG_RECOVERY, Fault.POWER_FAILURE);
 
     private static final int[][] TIMES = {{30, 10, 10}, {20, 5, 5}, {20, 1, 3}, {25, 2, 5}, {30, 5, 10}, {20, 4, 7}};
 
@@ -82,6 +90,7 @@ record Setup(
                     || fault == Fault.OPERATIONS
                     || fault == Fault.LEADER_KEY_DELETED
                     || fault == Fault.SCRIPTS
+                    || OF_RECOVERY.contains(fault)
                     || DRAWN_LATE.contains(fault)) {
                 continue;
             }
@@ -116,6 +125,12 @@ record Setup(
         for (Fault fault : DRAWN_LATE) {
             boolean rarely = fault == Fault.LATER_MODE || fault == Fault.FOREIGN_FOLDER;
             if (ranges.nextInt(rarely ? 16 : 4) == 0 && allowed.contains(fault) && !quiet && !orderly) {
+                faults.add(fault);
+            }
+        }
+        SplittableRandom recovery = new SplittableRandom(seed * 67 + 29);
+        for (Fault fault : OF_RECOVERY) {
+            if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !orderly) {
                 faults.add(fault);
             }
         }
@@ -264,8 +279,8 @@ record Setup(
         all.put("ttl", (int) ttl.toSeconds());
         all.put("loop_wait", (int) loopWait.toSeconds());
         all.put("retry_timeout", (int) retryTimeout.toSeconds());
-        all.put("primary_start_timeout", 90);
-        all.put("maximum_lag_on_failover", 1_048_576);
+        all.put("primary_start_timeout", PRIMARY_START_TIMEOUT);
+        all.put("maximum_lag_on_failover", MAXIMUM_LAG);
         all.put("check_timeline", true);
         if (failsafeMode()) {
             all.put("failsafe_mode", true);

@@ -221,7 +221,7 @@ final class SimCluster {
      */
     private boolean isTwin(SimNode node, SimNode primary) {
         PgServer pg = node.postgres();
-        boolean formerPrimary = pg.state == State.STOPPED && pg.control.equals("shut down") && !pg.standbySignal;
+        boolean formerPrimary = pg.state == State.STOPPED && !pg.standbySignal;
         return pg.wal != null
                 && (pg.wal.branch().isTwinOf(primary.postgres().wal.branch())
                         || formerPrimary
@@ -237,8 +237,11 @@ final class SimCluster {
                 .orElse(0);
     }
 
-    /** If all standbys are twins, synchronous mode has none to use. The operator reinitialises those whose log asks for it. */
+    /** If all standbys are twins, synchronous mode has none to use. The operator reinitialises those whose log asks for it, and any node that keeps its data because of its own checkpoint. */
     void reinitializeTwins() {
+        nodes.stream()
+                .filter(node -> node.says("perhaps only by the checkpoint of its crash recovery"))
+                .forEach(node -> operations().place(node, new NodeOrder.Reinitialize(false, true)));
         primary()
                 .filter(primary ->
                         twins() == nodes.size() - 1 && promise.missing(primary).isPresent())

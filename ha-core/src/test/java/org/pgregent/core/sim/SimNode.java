@@ -318,6 +318,7 @@ final class SimNode {
         postgres.slowPromoteUntil = 0;
         postgres.silentUntil = 0;
         postgres.unreadableUntil = 0;
+        postgres.recoveryNanos = 0;
         mayRestart = true;
         if (process().isEmpty()) {
             restartLater(Duration.ofSeconds(1 + index));

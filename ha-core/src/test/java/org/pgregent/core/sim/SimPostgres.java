@@ -101,8 +101,8 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         SimThread thread = enter("follow", 30 * MILLI);
         interruptible(thread);
-        if (!pg.isReplica()) {
-            throw new PostgresException("no running standby to point elsewhere");
+        if (!pg.standbySignal || pg.role.equals(Optional.of(Role.PRIMARY))) {
+            throw new PostgresException("no standby to point elsewhere");
         }
         pg.upstream = upstream;
         pg.sync.write(settings, true);
@@ -215,11 +215,8 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("compare", 30 * MILLI);
         SimNode other = cluster.node(leader.host());
         work(thread, "asking the leader", 5 * MILLI, 100 * MILLI, timeout, () -> serves(other));
-        if (pg.folder != DataDir.PRESENT
-                || (!pg.isAlive()
-                        && !pg.control.startsWith("shut down")
-                        && !pg.control.equals("in archive recovery"))) {
-            throw new PostgresException("this folder's WAL cannot be compared in state '" + pg.control + "'");
+        if (pg.folder != DataDir.PRESENT) {
+            throw new PostgresException("there is no data directory to compare");
         }
         boolean same = pg.systemId.equals(other.postgres().systemId) && pg.wal.isPrefixOf(other.postgres().wal);
         return same ? Divergence.NONE : Divergence.DIVERGED;
@@ -263,11 +260,14 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void recoverCrash(Duration timeout) throws PostgresException, InterruptedException {
+    public void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException {
         SimThread thread = enter("single-user mode", 30 * MILLI);
         requireStopped("single-user mode");
-        work(thread, "single-user mode", 500 * MILLI, 3000 * MILLI, timeout, () -> !pg.diskFull());
-        if (!pg.control.startsWith("shut down")) {
+        work(thread, "pg_waldump", 10 * MILLI, 300 * MILLI, timeout, () -> true);
+        if (cluster.replication().isOverflowed(pg.wal)) {
+            long begun = scheduler.now();
+            await(thread, "single-user mode", timeout, () -> scheduler.now() - begun >= pg.recoveryNanos);
+            work(thread, "single-user mode", 500 * MILLI, 3000 * MILLI, timeout, () -> !pg.diskFull());
             pg.recovered();
         }
         leave(thread, "single-user mode");

@@ -41,6 +41,12 @@ public record ConfigPlan(
 
     private static final List<String> ROLES = List.of("_primary", "_replica");
 
+    /**
+     * A standby votes only after it has replayed all its WAL. It shows that by a receive position, as soon as it has tried to stream.
+     * Without primary_conninfo it never tries, and a restore_command that is slow to fail looks like replay for ever.
+     */
+    private static final String NO_UPSTREAM = "host=/no-leader-to-follow";
+
     static ConfigPlan of(PostgresSettings settings, PgConfig config, RunAs role, int major) {
         List<String> warnings = new ArrayList<>();
         SortedMap<String, String> commandLine = Gucs.controlled(settings.parameters(), config, warnings::add);
@@ -180,6 +186,9 @@ public record ConfigPlan(
                                 .contains(name));
         removeUnspeakable(own, warn);
         lines.putAll(own);
+        if (own.containsKey("restore_command") && settings.votes(config.name())) {
+            lines.putIfAbsent("primary_conninfo", NO_UPSTREAM);
+        }
         lines.put("recovery_target_timeline", "latest");
         RecoveryFiles.TARGETS.forEach(name -> lines.put(name, ""));
         return lines;

@@ -277,13 +277,15 @@ public final class PgConfigFiles {
                         + ", which cannot be read: going on with " + base + "; correct the setting");
     }
 
-    /** Not where the user has named a file of his own. */
     private boolean writeRules(String parameter, String name, List<String> lines, ConfigPlan plan) throws IOException {
         Path file = base.resolveSibling(name);
-        if (lines.isEmpty() || !file.toString().equals(plan.parameters().get(parameter))) {
-            return false;
-        }
-        return AtomicFiles.write(file, ConfFile.HEADER + String.join("\n", lines) + "\n", copies.mode());
+        return writesRules(parameter, file, lines, plan)
+                && AtomicFiles.write(file, ConfFile.HEADER + String.join("\n", lines) + "\n", copies.mode());
+    }
+
+    /** Not where the user has named a file of his own. */
+    private static boolean writesRules(String parameter, Path file, List<String> lines, ConfigPlan plan) {
+        return !lines.isEmpty() && file.toString().equals(plan.parameters().get(parameter));
     }
 
     /**
@@ -299,8 +301,11 @@ public final class PgConfigFiles {
                     new String(copies.kept(conf.path().getFileName().toString()), StandardCharsets.UTF_8)));
             byte[] rules = copies.kept("pg_hba.conf");
             Path hba = base.resolveSibling("pg_hba.conf");
-            boolean otherRules =
-                    rules.length > 0 && Files.exists(hba) && !Arrays.equals(rules, Files.readAllBytes(hba));
+            // In a file that the agent does not write, a difference is the user's edit.
+            boolean otherRules = writesRules("hba_file", hba, plan.hba(), plan)
+                    && rules.length > 0
+                    && Files.exists(hba)
+                    && !Arrays.equals(rules, Files.readAllBytes(hba));
             former.keySet().removeIf(RecoveryFiles::isOfRecovery);
             if (settings.synchronous().isPresent() && !former.isEmpty()) {
                 // The key sync relies on the present names.

@@ -3,9 +3,13 @@ package org.pgregent.pg.copy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Gucs;
@@ -24,6 +28,7 @@ import org.slf4j.LoggerFactory;
 public final class CrashRecovery {
 
     private static final Logger LOG = LoggerFactory.getLogger(CrashRecovery.class);
+    private static final long DEFAULT_SLOTS = 10;
 
     private final Programs programs;
     private final Path dataDir;
@@ -37,13 +42,13 @@ public final class CrashRecovery {
         this.controlData = controlData;
     }
 
-    /** @param controlled the command line's parameters, in which a standby must not have less than its primary had */
-    public void run(Map<String, String> controlled, Deadline deadline) throws PostgresException, InterruptedException {
-        Control control = controlData.read(deadline);
+    public void run(Deadline deadline) throws PostgresException, InterruptedException {
+        ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
+        Control control = listing.control();
         if (control.cleanlyShutDown()) {
             return;
         }
-        if (Files.exists(dataDir.resolve("backup_label"))) {
+        if (isBaseBackup()) {
             // A copy or a rewound folder: what it lacks to be consistent is in the WAL of where it came from, so it can
             // only go on as a standby. (Before PostgreSQL 15 it may also be a primary that crashed in an exclusive
             // backup.)
@@ -56,7 +61,8 @@ public final class CrashRecovery {
         // With a standby signal single-user mode would refuse to start.
         signal(false);
         try {
-            Commands.run(command(controlled), Commands.IN_ENGLISH, deadline).orThrow();
+            Commands.run(command(parameters(listing)), Commands.IN_ENGLISH, deadline)
+                    .orThrow();
         } finally {
             if (standby) {
                 // Otherwise this folder would be taken for a former primary's: if pg_rewind fails next, the agent would
@@ -68,6 +74,36 @@ public final class CrashRecovery {
         if (!after.cleanlyShutDown()) {
             throw new PostgresException("single-user recovery ended and left the folder '" + after.state() + "'");
         }
+    }
+
+    /** Whether the data directory is a base backup, or the result of pg_rewind, that has not been started yet. */
+    public boolean isBaseBackup() {
+        return Files.exists(dataDir.resolve("backup_label"));
+    }
+
+    /**
+     * The parameters with which the WAL was written, whatever is configured by now. With a lower wal_level or fewer slots,
+     * PostgreSQL refuses to load the replication slots. With another wal_log_hints, pg_control would mislead pg_rewind.
+     */
+    private Map<String, String> parameters(ControlData.Listing listing) throws PostgresException {
+        Map<String, String> parameters = new TreeMap<>();
+        for (Map.Entry<String, String> guc : Gucs.IN_CONTROL_FILE.entrySet()) {
+            parameters.put(guc.getKey(), listing.get(guc.getValue()));
+        }
+        for (String name : List.of("wal_level", "wal_log_hints", "track_commit_timestamp")) {
+            parameters.put(name, listing.get(name + " setting"));
+        }
+        // pg_control lacks this one. It also limits the replication origins, so the number of slots alone may be too
+        // low.
+        long configured = files.value("max_replication_slots")
+                .flatMap(value -> Conversions.integer(value, ""))
+                .orElse(DEFAULT_SLOTS);
+        try (Stream<Path> slots = Files.list(dataDir.resolve("pg_replslot"))) {
+            parameters.put("max_replication_slots", Long.toString(Math.max(configured, slots.count())));
+        } catch (IOException e) {
+            throw new PostgresException("cannot count the replication slots: " + DataFolder.reason(e), e);
+        }
+        return parameters;
     }
 
     private void signal(boolean standby) throws PostgresException {

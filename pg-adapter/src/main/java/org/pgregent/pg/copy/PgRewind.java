@@ -1,14 +1,21 @@
 package org.pgregent.pg.copy;
 
+import java.io.IOException;
+import java.nio.file.FileStore;
+import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.sql.Connection;
+import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.Upstream;
@@ -34,6 +41,22 @@ public final class PgRewind {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgRewind.class);
     private static final Duration POLL = Duration.ofMillis(200);
+
+    /** With --progress, pg_rewind prints this before it changes the first file. */
+    private static final String BEGINS_TO_COPY = "need to copy";
+
+    /** The leader's files and their sizes, without temporary files. This takes only the privileges that pg_rewind needs itself. */
+    private static final String FILES = """
+            WITH RECURSIVE files (path, size, isdir) AS (
+                SELECT '.', 0::bigint, true
+              UNION ALL
+                SELECT path || '/' || name, stat.size, stat.isdir
+                FROM (SELECT path FROM files WHERE isdir) directory,
+                     pg_ls_dir(path, true, false) name,
+                     pg_stat_file(path || '/' || name, true) stat
+                WHERE name NOT IN ('pgsql_tmp', 'pg_replslot'))
+            SELECT path, size FROM files WHERE NOT isdir
+            """;
 
     private final PgConfig config;
     private final DataFolder folder;
@@ -68,20 +91,89 @@ public final class PgRewind {
         int major = PgVersions.ofFolder(config.dataDir());
         passwords.write(leader);
         awaitCheckpoint(leader, deadline);
+        boolean damaged = folder.isHalfRewound();
+        if (!damaged) {
+            requireSpace(leader, deadline);
+        }
         Map<Path, byte[]> own = files.copies().contents();
-        Map<String, String> environment = folder.programs().marked(passwords.environment(user(), major));
+        Map<String, String> environment = new HashMap<>(folder.programs().marked(passwords.environment(user(), major)));
+        environment.putAll(Commands.IN_ENGLISH);
         List<String> command = command(leader, major);
         options.forEach(option -> command.add("--" + option));
         LOG.info("rewinding {} to the history of {}", config.dataDir(), leader.name());
         folder.beginRewinding();
+        AtomicBoolean copying = new AtomicBoolean();
         try {
-            Commands.Result result = Commands.run(command, environment, deadline);
-            LOG.info("pg_rewind exit code={}", result.exitCode());
-            LOG.info("pg_rewind: {}", result.orThrow().lastWords());
-        } finally {
-            files.copies().restore(own);
+            Commands.Result result;
+            try {
+                result = Commands.run(
+                        command,
+                        environment,
+                        deadline,
+                        line -> copying.compareAndSet(false, line.contains(BEGINS_TO_COPY)));
+                LOG.info("pg_rewind exit code={}: {}", result.exitCode(), result.lastWords());
+            } finally {
+                files.copies().restore(own);
+            }
+            damaged |= copying.get() || result.exitCode() != 1;
+            if (result.isSuccess() || !damaged) {
+                folder.rewound();
+            }
+            result.orThrow();
+        } catch (PostgresException e) {
+            throw damaged || copying.get()
+                    ? new PostgresException(
+                            "the data directory is damaged, because pg_rewind did not finish. Run 'regentctl reinit "
+                                    + config.scope() + " " + config.name() + "'. The cause: " + e.getMessage(),
+                            e)
+                    : e;
         }
-        folder.rewound();
+    }
+
+    /**
+     * pg_rewind copies the leader's new files, including all its WAL, before it removes any. If the disk fills up meanwhile, the data
+     * directory is lost.
+     */
+    private void requireSpace(Upstream leader, Deadline deadline) throws PostgresException {
+        try {
+            Map<FileStore, Long> needed = new HashMap<>();
+            for (Map.Entry<Path, Long> entry : growth(leader, deadline).entrySet()) {
+                Path directory = entry.getKey();
+                while (!Files.exists(directory)) {
+                    directory = directory.getParent();
+                }
+                needed.merge(Files.getFileStore(directory), entry.getValue(), Long::sum);
+            }
+            for (Map.Entry<FileStore, Long> disk : needed.entrySet()) {
+                long free = disk.getKey().getUsableSpace();
+                if (disk.getValue() > free) {
+                    throw new PostgresException(
+                            "pg_rewind needs %d MB on %s, but only %d MB are free. It was not run; make room there"
+                                    .formatted((disk.getValue() >> 20) + 1, disk.getKey(), free >> 20));
+                }
+            }
+        } catch (SQLException | IOException | InvalidPathException e) {
+            LOG.warn("Running pg_rewind without checking the free disk space: {}", e.getMessage());
+        }
+    }
+
+    /** By how many bytes the leader's files are larger than this node's, for each directory. */
+    private Map<Path, Long> growth(Upstream leader, Deadline deadline) throws SQLException {
+        Map<Path, Long> growth = new HashMap<>();
+        try (Connection connection = connections.remote(leader, user(), deadline);
+                Statement statement = connection.createStatement()) {
+            Connections.limit(connection, deadline);
+            try (ResultSet rows = statement.executeQuery(FILES)) {
+                while (rows.next()) {
+                    Path file = config.dataDir().resolve(rows.getString(1));
+                    growth.merge(
+                            file.getParent(),
+                            Math.max(0, rows.getLong(2) - file.toFile().length()),
+                            Long::sum);
+                }
+            }
+        }
+        return growth;
     }
 
     /**
@@ -142,6 +234,7 @@ public final class PgRewind {
                 programs.find("pg_rewind").toString(),
                 "-D",
                 config.dataDir().toString(),
+                "--progress",
                 "--source-server",
                 ConnInfo.of(leader, user(), config.name().value(), Optional.empty(), major)));
         boolean configElsewhere = !config.folders().configDir().equals(config.dataDir());

@@ -73,7 +73,7 @@ final class ReadyWal {
      */
     void archiveOfFormerPrimary(ControlData controlData) throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(BEFORE_FOLLOWING);
-        if (controlData.read(deadline).state().equals("shut down")) {
+        if (controlData.read(deadline).wasPrimary() && Files.notExists(dataDir.resolve("backup_label"))) {
             archive(true, deadline);
         }
     }

@@ -32,7 +32,10 @@ public final class ServerFolders {
             Path lock = dataDir.resolve(name).resolve(".s.PGSQL." + port + ".lock");
             try {
                 List<String> lines = Files.readAllLines(lock);
-                if (lines.size() > 1
+                if (String.join("", lines).trim().isEmpty()) {
+                    LOG.info("Removing {}, which a power failure has left empty", lock);
+                    Files.delete(lock);
+                } else if (lines.size() > 1
                         && lines.get(0).matches("[0-9]{1,9}")
                         && lines.get(1)
                                 .equals(dataDir.toAbsolutePath().normalize().toString())

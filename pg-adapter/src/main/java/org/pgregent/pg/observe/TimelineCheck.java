@@ -6,6 +6,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.Lsn;
@@ -19,6 +20,8 @@ import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
+import org.postgresql.PGConnection;
+import org.postgresql.copy.CopyDual;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -27,6 +30,10 @@ public final class TimelineCheck {
 
     private static final Logger LOG = LoggerFactory.getLogger(TimelineCheck.class);
     private static final Duration ONE_ANSWER = Duration.ofSeconds(10);
+    private static final String UNDEFINED_FILE = "58P01";
+
+    /** The bytes before the WAL in an XLogData message of the replication protocol. */
+    private static final int XLOG_DATA_HEADER = 25;
 
     private final Connections connections;
     private final ControlData controlData;
@@ -39,15 +46,16 @@ public final class TimelineCheck {
     }
 
     /**
-     * Where a node's WAL is.
+     * A position that this node's WAL has reached.
      *
-     * @param end of a former primary: where its last record, the shutdown checkpoint at {@code lsn}, ends
+     * @param record of a former primary: where a record begins that it wrote itself and that ends at {@code lsn}
      */
-    record Position(Timeline timeline, Lsn lsn, Optional<Lsn> end) {}
+    record Position(Timeline timeline, Lsn lsn, Optional<Lsn> record) {}
 
-    public Divergence compare(boolean running, Upstream leader, Deadline deadline)
+    /** @param open whether the server accepts connections; otherwise pg_control and the WAL are read */
+    public Divergence compare(boolean open, Upstream leader, Deadline deadline)
             throws PostgresException, InterruptedException {
-        Optional<Position> local = running ? Optional.of(ownPosition(deadline)) : stopped(deadline);
+        Optional<Position> local = open ? Optional.of(ownPosition(deadline)) : onDisk(deadline);
         if (local.isEmpty()) {
             return Divergence.UNKNOWN;
         }
@@ -98,18 +106,25 @@ public final class TimelineCheck {
         }
         String systemId;
         Timeline timeline;
+        Lsn flushed;
         try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
             row.next();
             systemId = row.getString("systemid");
             timeline = new Timeline(row.getLong("timeline"));
+            flushed = Lsn.parse(row.getString("xlogpos"));
         }
         String own = controlData.read(deadline).systemId().value();
         if (!own.equals(systemId)) {
             throw new PostgresException(leader.name() + " has the system identifier " + systemId + ", this node " + own
                     + ": they do not belong to one cluster");
         }
-        List<HistoryLine> history = timeline.compareTo(mine.timeline()) <= 0 ? List.of() : history(statement, timeline);
+        List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
         Divergence found = judge(mine, timeline, history);
+        if (found == Divergence.NONE
+                && mine.record().isPresent()
+                && hasOwnWal(mine, flushed, history, statement, deadline)) {
+            found = Divergence.DIVERGED;
+        }
         LOG.info(
                 "this node is at {} of timeline {}, {} at timeline {}: {}",
                 mine.lsn(),
@@ -132,11 +147,52 @@ public final class TimelineCheck {
         if (switchPoint.isEmpty()) {
             return Divergence.DIVERGED;
         }
-        boolean beyond = mine.end().isPresent()
-                // Of a primary that was shut down the checkpoint itself must be what the leader saw last.
-                ? mine.lsn().compareTo(switchPoint.get()) >= 0 || !mine.end().equals(switchPoint)
-                : mine.lsn().isAfter(switchPoint.get());
-        return beyond ? Divergence.DIVERGED : Divergence.NONE;
+        return mine.lsn().isAfter(switchPoint.get()) ? Divergence.DIVERGED : Divergence.NONE;
+    }
+
+    /**
+     * Whether a former primary has WAL that the leader lacks, although its last checkpoint fits into the leader's history. After a
+     * crash, its WAL may go on beyond the switch point. Its timeline may also be another one with the same number. A copy of the
+     * leader's own data directory passes all checks.
+     */
+    private boolean hasOwnWal(
+            Position mine, Lsn flushed, List<HistoryLine> history, Statement leader, Deadline deadline)
+            throws SQLException, PostgresException, InterruptedException {
+        Optional<Lsn> switchPoint = Timelines.switchPoint(history, mine.timeline());
+        return mine.lsn().isAfter(flushed)
+                || records.history(mine.timeline()).stream()
+                        .anyMatch(line -> !Timelines.switchPoint(history, line.timeline())
+                                .equals(Optional.of(line.switchPoint())))
+                || switchPoint.isPresent() && records.continuesAfter(mine.timeline(), switchPoint.get(), deadline)
+                || hasAnotherRecord(mine, leader, deadline);
+    }
+
+    /** The record has a time stamp, in seconds at least, so two promotions differ in it. The connection takes no command afterwards. */
+    private boolean hasAnotherRecord(Position mine, Statement leader, Deadline deadline)
+            throws SQLException, PostgresException, InterruptedException {
+        Lsn start = mine.record().orElseThrow();
+        byte[] own = records.read(mine.timeline(), start, mine.lsn(), controlData.listing(deadline, Duration.ZERO));
+        try {
+            CopyDual stream = leader.getConnection()
+                    .unwrap(PGConnection.class)
+                    .getCopyAPI()
+                    .copyDual("START_REPLICATION PHYSICAL " + start + " TIMELINE " + mine.timeline());
+            byte[] message = stream.readFromCopy();
+            while (message != null && message[0] != 'w') {
+                deadline.require("reading the leader's WAL at " + start);
+                message = stream.readFromCopy();
+            }
+            int end = XLOG_DATA_HEADER + own.length;
+            return message == null
+                    || message.length < end
+                    || !Arrays.equals(own, 0, own.length, message, XLOG_DATA_HEADER, end);
+        } catch (SQLException e) {
+            if (!UNDEFINED_FILE.equals(e.getSQLState())) {
+                throw e;
+            }
+            LOG.info("the leader has removed the WAL at {}, so only the timeline histories are compared", start);
+            return false;
+        }
     }
 
     private static boolean inRecovery(Statement statement) throws SQLException {
@@ -181,25 +237,22 @@ public final class TimelineCheck {
         }
     }
 
-    private Optional<Position> stopped(Deadline deadline) throws PostgresException, InterruptedException {
+    /** A standby may have replayed more than pg_control says; it writes the position down at the next restartpoint or shutdown. */
+    private Optional<Position> onDisk(Deadline deadline) throws PostgresException, InterruptedException {
         ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
         Control control = listing.control();
-        switch (control.state()) {
-            case "shut down":
-                Lsn end = records.endOf(control.timeline(), control.checkpoint(), listing, deadline);
-                return Optional.of(new Position(control.timeline(), control.checkpoint(), Optional.of(end)));
-            case "shut down in recovery", "in archive recovery":
-                if (control.minRecoveryEnd().isPresent()
-                        && control.minRecoveryTimeline().isPresent()) {
-                    return Optional.of(new Position(
-                            control.minRecoveryTimeline().get(),
-                            control.minRecoveryEnd().get(),
-                            Optional.empty()));
-                }
-                return Optional.empty();
-            default:
-                LOG.info("cannot compare timelines: the folder is '{}'", control.state());
-                return Optional.empty();
+        Timeline timeline = control.latestTimeline();
+        if (!control.wasPrimary()) {
+            return control.minRecoveryEnd().map(end -> new Position(timeline, end, Optional.empty()));
         }
+        if (timeline.equals(control.timeline())) {
+            Lsn end = records.endOf(timeline, control.checkpoint(), listing, deadline);
+            return Optional.of(new Position(timeline, end, Optional.of(control.checkpoint())));
+        }
+        // It crashed before the first checkpoint after its promotion. Its timeline begins with an end-of-recovery
+        // record.
+        Optional<Lsn> start =
+                records.history(timeline).stream().map(HistoryLine::switchPoint).reduce((earlier, later) -> later);
+        return control.minRecoveryEnd().map(end -> new Position(timeline, end, start));
     }
 }

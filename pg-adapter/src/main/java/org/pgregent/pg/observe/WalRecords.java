@@ -1,25 +1,43 @@
 package org.pgregent.pg.observe;
 
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** Where a record of the WAL ends; pg_waldump tells its length, the layout of pages does the rest. */
+/** Reads the WAL of the data directory, mostly with pg_waldump. No server is needed for that. */
 public final class WalRecords {
+
+    private static final Logger LOG = LoggerFactory.getLogger(WalRecords.class);
 
     /** XLogPageHeaderData and XLogLongPageHeaderData, src/include/access/xlog_internal.h, the same in 12 to 18. */
     private static final int SHORT_HEADER = 24;
 
     private static final int LONG_HEADER = 40;
     private static final int ALIGNMENT = 8;
+    private static final int FIRST_RECORDS = 4;
+
+    /** PostgreSQL 15 abbreviates the word. */
+    private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
+
     private static final Pattern LENGTH = Pattern.compile("len \\(rec/tot\\):\\s*\\d+/\\s*(\\d+)");
 
     private final Programs programs;
@@ -33,18 +51,8 @@ public final class WalRecords {
     /** The first position after the record that starts there. */
     Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
-        List<String> command = List.of(
-                programs.find("pg_waldump").toString(),
-                "-p",
-                dataDir.resolve("pg_wal").toString(),
-                "-t",
-                timeline.toString(),
-                "-s",
-                start.toString(),
-                "-n",
-                "1");
         Commands.Result result =
-                Commands.run(command, Commands.IN_ENGLISH, deadline).orThrow();
+                dump(timeline, start, List.of("-n", "1"), line -> {}, deadline).orThrow();
         for (String line : result.lines()) {
             Matcher m = LENGTH.matcher(line);
             if (m.find()) {
@@ -56,6 +64,87 @@ public final class WalRecords {
             }
         }
         throw new PostgresException("pg_waldump told no length of the record at " + start + ": " + result.lastWords());
+    }
+
+    /** Whether the WAL of that timeline goes on after this position, which is the end of a record. */
+    boolean continuesAfter(Timeline timeline, Lsn position, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        return dump(timeline, position, List.of("-n", "1"), line -> {}, deadline)
+                .isSuccess();
+    }
+
+    /** The bytes of the WAL in this range, up to the end of the first segment. */
+    byte[] read(Timeline timeline, Lsn start, Lsn end, ControlData.Listing control) throws PostgresException {
+        long size = control.number("Bytes per WAL segment");
+        long offset = start.bytes() % size;
+        Path file = dataDir.resolve("pg_wal")
+                .resolve("%08X%08X%08X"
+                        .formatted(timeline.number(), start.bytes() >>> 32, (start.bytes() & 0xFFFFFFFFL) / size));
+        try (InputStream in = Files.newInputStream(file)) {
+            in.skipNBytes(offset);
+            return in.readNBytes((int) Math.min(end.bytes() - start.bytes(), size - offset));
+        } catch (IOException e) {
+            throw new PostgresException("cannot read " + file + ": " + DataFolder.reason(e), e);
+        }
+    }
+
+    /**
+     * Whether a crashed primary will accept connections if it is started as a standby that receives no more WAL. A standby needs a
+     * shutdown checkpoint or a complete list of running transactions for that. The list is incomplete as long as a transaction has
+     * more than 64 subtransactions.
+     */
+    public boolean sufficesForHotStandby(ControlData.Listing listing, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Control control = listing.control();
+        Lsn redo = listing.redo();
+        if (redo.equals(control.checkpoint())) {
+            return true;
+        }
+        // The first list is usually complete, and then gigabytes of WAL need not be read.
+        return hasCompleteList(control.timeline(), redo, FIRST_RECORDS, deadline)
+                || hasCompleteList(control.timeline(), redo, Integer.MAX_VALUE, deadline)
+                || !control.latestTimeline().equals(control.timeline())
+                        && hasCompleteList(
+                                control.latestTimeline(),
+                                control.minRecoveryEnd().orElse(redo),
+                                Integer.MAX_VALUE,
+                                deadline);
+    }
+
+    private boolean hasCompleteList(Timeline timeline, Lsn start, int records, Deadline deadline)
+            throws InterruptedException {
+        AtomicBoolean found = new AtomicBoolean();
+        Consumer<String> reader = line -> {
+            if (line.contains("RUNNING_XACTS") && !OVERFLOWED.matcher(line).find()) {
+                found.set(true);
+            }
+        };
+        try {
+            dump(timeline, start, List.of("-r", "Standby", "-n", Integer.toString(records)), reader, deadline);
+        } catch (PostgresException e) {
+            LOG.warn(
+                    "Assuming that crash recovery needs single-user mode, because the WAL cannot be read: {}",
+                    e.getMessage());
+        }
+        return found.get();
+    }
+
+    /** pg_waldump exits with 1 at the end of the WAL. Its message depends on the version and on what follows the last record. */
+    private Commands.Result dump(
+            Timeline timeline, Lsn start, List<String> options, Consumer<String> onLine, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        List<String> command = new ArrayList<>(List.of(
+                programs.find("pg_waldump").toString(),
+                "-p",
+                dataDir.resolve("pg_wal").toString()));
+        command.addAll(List.of("-t", timeline.toString(), "-s", start.toString()));
+        command.addAll(options);
+        Commands.Result result = Commands.run(command, Commands.IN_ENGLISH, deadline, onLine);
+        return result.exitCode() == 1 ? result : result.orThrow();
+    }
+
+    List<HistoryLine> history(Timeline timeline) {
+        return Timelines.read(dataDir, timeline);
     }
 
     /** A record goes on after the header of the next page; its end is aligned. */

@@ -76,7 +76,12 @@ public final class ControlData {
             }
         }
 
-        String get(String key) throws PostgresException {
+        /** Where crash recovery begins. */
+        public Lsn redo() throws PostgresException {
+            return Lsn.parse(get("Latest checkpoint's REDO location"));
+        }
+
+        public String get(String key) throws PostgresException {
             String value = lines.get(key);
             if (value == null) {
                 throw new PostgresException("pg_controldata did not tell the '" + key + "'");

@@ -145,16 +145,16 @@ public final class PgProcess implements AutoCloseable {
      * process that has got the pid since, for the old postmaster.
      */
     public void clearTheWay(Deadline deadline) throws PostgresException, InterruptedException {
-        ServerProcesses.Living living = processes.look();
-        if (living.postmaster().isPresent()) {
+        if (!killOrphans()) {
             throw new PostgresException("a postmaster of " + dataDir + " is running already");
-        }
-        for (ProcFs.Stat orphan : living.others()) {
-            kill(orphan);
         }
         awaitNone(deadline);
         Optional<List<String>> lock = ServerProcesses.lockFile(dataDir);
         OptionalLong pid = ServerProcesses.pidInFile(dataDir);
+        if (lock.isPresent() && pid.isEmpty()) {
+            // A power failure can leave the file empty or full of zeros, and PostgreSQL refuses to start then.
+            removeLocks(List.of(), 0);
+        }
         if (lock.isEmpty() || pid.isEmpty() || ProcFs.stat(pid.getAsLong()).isEmpty()) {
             return;
         }
@@ -171,9 +171,27 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
+    /**
+     * Kills the processes that have outlived their postmaster.
+     *
+     * @return false if there is a postmaster; nothing is killed then
+     * @throws UncheckedIOException if the processes cannot be listed
+     */
+    public boolean killOrphans() {
+        ServerProcesses.Living living = processes.look();
+        if (living.postmaster().isPresent()) {
+            return false;
+        }
+        for (ProcFs.Stat orphan : living.others()) {
+            LOG.warn("killing process {}, which outlived its postmaster", orphan.pid());
+            kill(orphan);
+        }
+        return true;
+    }
+
     /** Only after it is sure that no process of this folder lives. */
     private void removeLocks(List<String> lock, long pid) throws PostgresException {
-        LOG.info("removing postmaster.pid of the dead postmaster {}, whose pid is still taken", pid);
+        LOG.info("Removing the stale postmaster.pid in {}", dataDir);
         try {
             Files.deleteIfExists(dataDir.resolve("postmaster.pid"));
             if (lock.size() >= 5 && !lock.get(4).isBlank()) {

@@ -21,13 +21,6 @@ class TimelinesTest {
                 new Position(new Timeline(timeline), Lsn.parse(lsn), Optional.empty()), new Timeline(leader), HISTORY);
     }
 
-    private static Divergence primaryAt(String checkpoint, String end) {
-        return TimelineCheck.judge(
-                new Position(new Timeline(1), Lsn.parse(checkpoint), Optional.of(Lsn.parse(end))),
-                new Timeline(3),
-                HISTORY);
-    }
-
     @Test
     void readsHistory() {
         assertThat(HISTORY)
@@ -45,13 +38,6 @@ class TimelinesTest {
         assertThat(TimelineCheck.judge(
                         new Position(new Timeline(2), Lsn.parse("0/1"), Optional.empty()), new Timeline(3), List.of()))
                 .isEqualTo(Divergence.DIVERGED);
-    }
-
-    @Test
-    void aPrimaryDivergedUnlessTheLeaderSawItsShutdownLast() {
-        assertThat(primaryAt("0/2FFFFE8", "0/3000060")).isEqualTo(Divergence.NONE);
-        assertThat(primaryAt("0/2FFFFE8", "0/2FFFFF8")).isEqualTo(Divergence.DIVERGED);
-        assertThat(primaryAt("0/3000060", "0/30000D8")).isEqualTo(Divergence.DIVERGED);
     }
 
     @Test

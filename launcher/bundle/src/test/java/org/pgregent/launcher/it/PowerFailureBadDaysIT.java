@@ -1,0 +1,153 @@
+package org.pgregent.launcher.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Machines lose power and come back. */
+@Timeout(600)
+class PowerFailureBadDaysIT {
+
+    @TempDir
+    Path directory;
+
+    private ExternalStore etcd;
+
+    @BeforeEach
+    void startEtcd() throws Exception {
+        etcd = new EtcdClusterIT().open(directory);
+    }
+
+    @AfterEach
+    void stopEtcd() throws Exception {
+        etcd.close();
+    }
+
+    /** @param postgresql that section of the dynamic configuration */
+    private ClusterHarness cluster(String name, int size, Map<String, Object> postgresql) throws Exception {
+        return ClusterHarness.create(name, size, ClusterHarness.STEADY)
+                .withStore(etcd.section(), etcd.settings())
+                .withDynamic("postgresql", postgresql);
+    }
+
+    /** No node can open as a standby. The standby opens only after it has been pointed to the new leader while it starts. */
+    @Test
+    void allNodesLosePowerDuringATransactionWithManySubtransactions() throws Exception {
+        try (ClusterHarness harness = SyncSteps.inMode(
+                        cluster("subtransactions", 2, Map.of("parameters", Map.of("wal_level", "logical"))), "strict")
+                .started()) {
+            DemoNode primary = harness.leader();
+            harness.execute(primary, "SELECT pg_create_logical_replication_slot('subscriber', 'pgoutput')");
+            cutPowerDuringSubtransactions(harness);
+
+            harness.cluster().startAll();
+
+            harness.awaitWhole();
+            harness.execute(harness.leader(), "INSERT INTO t VALUES (2)");
+            assertThat(harness.answer(harness.leader(), "SELECT sum(x) FROM t")).isEqualTo("42");
+        }
+    }
+
+    @Test
+    void thePrimaryIsLostDuringSuchATransactionAndTheStandbyCannotOpen() throws Exception {
+        try (ClusterHarness harness =
+                cluster("cannot-open", 2, Map.of("pg_ctl_timeout", 5)).started()) {
+            DemoNode standby = harness.nodesBut(harness.leader()).get(0);
+            cutPowerDuringSubtransactions(harness);
+            harness.start(standby);
+            harness.awaitInLog(standby, "No progress for", "'pg_ctl promote'");
+
+            assertThat(CtlProgram.byStore(standby, "", "pause").exit()).isZero();
+            harness.awaitInLog(standby, "PAUSE");
+            // This is what pg_ctl promote does.
+            Files.createFile(standby.dataDir().resolve("promote"));
+            ClusterHarness.signal(
+                    "USR1", harness.cluster().postmasterPid(standby).orElseThrow());
+            assertThat(harness.leader()).isEqualTo(standby);
+            assertThat(CtlProgram.byStore(standby, "", "resume").exit()).isZero();
+
+            harness.execute(standby, "INSERT INTO t VALUES (2)");
+            assertThat(harness.answer(standby, "SELECT sum(x) FROM t")).isEqualTo("42");
+        }
+    }
+
+    private static void cutPowerDuringSubtransactions(ClusterHarness harness) throws Exception {
+        DemoNode primary = harness.leader();
+        DemoNode standby = harness.nodesBut(primary).get(0);
+        harness.execute(primary, "CREATE TABLE t AS SELECT 40 AS x");
+        try (Connection connection = harness.login(primary);
+                Statement batch = connection.createStatement()) {
+            batch.execute("BEGIN;" + "SAVEPOINT s; INSERT INTO t VALUES (1);".repeat(100));
+            harness.execute(primary, "CHECKPOINT");
+            awaitReplay(harness, primary, standby);
+            harness.execute(standby, "CHECKPOINT");
+            harness.killAgentAndPostgres(standby);
+            harness.killAgentAndPostgres(primary);
+        }
+        // The machines stay down until the leases have expired.
+        Thread.sleep(ClusterHarness.PAST_ANY_LEASE_NANOS / 1_000_000);
+    }
+
+    static void awaitReplay(ClusterHarness harness, DemoNode primary, DemoNode standby) throws Exception {
+        harness.await(standby.name() + " has replayed all WAL", () -> Optional.of(
+                        harness.answer(standby, "SELECT pg_last_wal_replay_lsn()"))
+                .equals(harness.query(primary, "SELECT pg_current_wal_insert_lsn()")));
+    }
+
+    @Test
+    void anIdlePrimaryRebootsAndRejoinsWithoutPgRewind() throws Exception {
+        Map<String, Object> removing =
+                Map.of("use_pg_rewind", false, "remove_data_directory_on_diverged_timelines", true);
+        try (ClusterHarness harness = cluster("idle-reboot", 2, removing).started()) {
+            DemoNode old = harness.leader();
+            Path witness = Files.createFile(old.dataDir().resolve("not-removed"));
+            awaitReplay(harness, old, harness.nodesBut(old).get(0));
+            harness.killAgentAndPostgres(old);
+            DemoNode next = harness.awaitLeaderOtherThan(old);
+            harness.execute(next, "CREATE TABLE t AS SELECT 42 AS x");
+
+            harness.start(old);
+
+            assertThat(harness.answer(old, "SELECT x FROM t")).isEqualTo("42");
+            assertThat(witness).exists();
+        }
+    }
+
+    @Test
+    void theVotersRestartWithoutThePrimaryAndRestoreCommandIsSlowToFail() throws Exception {
+        Map<String, Object> slow =
+                Map.of("recovery_conf", Map.of("restore_command", "test ! -e ../slow || sleep 3; false"));
+        try (ClusterHarness harness =
+                SyncSteps.inMode(cluster("slow-restore", 3, slow), "quorum").started()) {
+            DemoNode old = harness.leader();
+            List<DemoNode> voters = SyncSteps.awaitVoters(harness, "/quorum", 2);
+            harness.execute(old, "CREATE TABLE t AS SELECT 42 AS x");
+            harness.killAgent(old);
+            for (DemoNode node : voters) {
+                harness.killAgentAndPostgres(node);
+                Files.createFile(node.folder().resolve("slow"));
+            }
+            harness.killPostgres(old);
+            Thread.sleep(ClusterHarness.PAST_ANY_LEASE_NANOS / 1_000_000);
+
+            for (DemoNode node : voters) {
+                harness.start(node);
+            }
+
+            assertThat(harness.answer(harness.awaitLeaderOtherThan(old), "SELECT x FROM t"))
+                    .isEqualTo("42");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+package org.pgregent.pg;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.pgregent.core.model.PostgresSettings.NONE;
+import static org.pgregent.pg.PgFixture.LONG;
+import static org.pgregent.pg.PgFixture.await;
+import static org.pgregent.pg.PgFixture.signal;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.sql.Connection;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.TaskView.Divergence;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.LocalSql;
+
+/** What a crash or a power failure leaves in a data directory, and how the server comes back from there. */
+@Tag("long")
+class AfterCrashIT {
+
+    @TempDir
+    Path folder;
+
+    private PgFixture a;
+    private PgFixture b;
+
+    @BeforeEach
+    void makeNodes() throws Exception {
+        a = new PgFixture(folder, "a").primary();
+        b = new PgFixture(folder, "b");
+    }
+
+    @AfterEach
+    void removeNodes() throws Exception {
+        b.close();
+        a.close();
+    }
+
+    @Test
+    void singleUserModeLoadsLogicalSlotsAndMoreThanTen() throws Exception {
+        a.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.startPrimary(with(Map.of("wal_level", "logical", "max_replication_slots", "12")), LONG);
+        a.sql("SELECT pg_create_logical_replication_slot('s' || i, 'pgoutput') FROM generate_series(1, 11) i");
+        a.postgres.stop(StopMode.IMMEDIATE, LONG);
+
+        try (PgPostgres nextAgent = new PgPostgres(a.config)) {
+            nextAgent.recoverCrash(LONG);
+        }
+
+        assertThat(control(a).cleanlyShutDown()).isTrue();
+    }
+
+    @Test
+    void singleUserModeIsUsedOnlyIfAStandbyCouldNotOpen() throws Exception {
+        crashDuringSubtransactions(60);
+        assertThat(control(a).crashedAsPrimary()).isTrue();
+        a.postgres.startReplica(NONE, Optional.empty(), LONG);
+        a.postgres.promote(new Timeline(2), LONG);
+
+        crashDuringSubtransactions(70);
+        assertThat(control(a).cleanlyShutDown()).isTrue();
+        a.postgres.startReplica(NONE, Optional.empty(), LONG);
+    }
+
+    private void crashDuringSubtransactions(int count) throws Exception {
+        a.sql("CREATE TABLE IF NOT EXISTS t (x int)");
+        try (Connection connection = a.connect();
+                Statement batch = connection.createStatement()) {
+            batch.execute("BEGIN;" + "SAVEPOINT s; INSERT INTO t VALUES (1);".repeat(count));
+            a.sql("CHECKPOINT");
+            a.postgres.stop(StopMode.IMMEDIATE, LONG);
+        }
+        a.postgres.recoverCrashIfNeeded(LONG);
+    }
+
+    @Test
+    void aCrashedPrimaryWithoutWalOfItsOwnFollowsWithoutARewind() throws Exception {
+        startStandby();
+        crashAndPromoteTheOther(a, b, 2);
+        // b crashes before its first checkpoint, so only the minimum recovery point names its timeline.
+        assertThat(control(b).timeline()).isEqualTo(new Timeline(1));
+        crashAndPromoteTheOther(b, a, 3);
+    }
+
+    private static void crashAndPromoteTheOther(PgFixture old, PgFixture next, int timeline) throws Exception {
+        // Dirty buffers keep the spread checkpoint after a promotion from ending soon.
+        old.sql("CREATE TABLE t" + timeline + " AS SELECT generate_series(1, 100000)");
+        await(
+                "all WAL is replayed",
+                () -> next.view().wal().replayed().equals(old.view().wal().position()));
+        old.postgres.stop(StopMode.IMMEDIATE, LONG);
+        next.postgres.promote(new Timeline(timeline), LONG);
+
+        assertThat(old.postgres.compareWith(NONE, next.upstream(), LONG)).isEqualTo(Divergence.NONE);
+        next.keepSlotFor(old);
+        old.postgres.startReplica(NONE, Optional.of(next.upstream()), LONG);
+        await(
+                "streaming on the new timeline",
+                () -> old.view().isStreaming()
+                        && old.view().wal().timeline().equals(Optional.of(new Timeline(timeline))));
+    }
+
+    @Test
+    void aCopyOfThePrimaryIsToldFromATwinWithTheSameHistory() throws Exception {
+        startStandby();
+        a.postgres.stop(StopMode.FAST, LONG);
+        b.postgres.follow(NONE, Optional.empty(), LONG);
+        a.postgres.startReplica(NONE, Optional.empty(), LONG);
+        a.postgres.promote(new Timeline(2), LONG);
+        a.postgres.checkpoint(LONG);
+        // Checkpoint records of the same second could be identical.
+        Thread.sleep(1100);
+        b.postgres.promote(new Timeline(2), LONG);
+        assertThat(b.view().history()).isEqualTo(a.view().history());
+        a.sql("CREATE TABLE t AS SELECT generate_series(1, 1000)");
+        b.postgres.stop(StopMode.IMMEDIATE, LONG);
+        assertThat(b.postgres.compareWith(NONE, a.upstream(), LONG)).isEqualTo(Divergence.DIVERGED);
+        b.postgres.recoverCrash(LONG);
+        assertThat(b.postgres.compareWith(NONE, a.upstream(), LONG)).isEqualTo(Divergence.DIVERGED);
+
+        for (StopMode mode : StopMode.values()) {
+            a.postgres.stop(mode, LONG);
+            b.postgres.removeData();
+            assertThat(new ProcessBuilder(
+                                    "cp",
+                                    "-a",
+                                    a.dataDir().toString(),
+                                    b.dataDir().toString())
+                            .inheritIO()
+                            .start()
+                            .waitFor())
+                    .isZero();
+            a.postgres.startPrimary(NONE, LONG);
+            a.sql("INSERT INTO t VALUES (0)");
+            assertThat(b.postgres.compareWith(NONE, a.upstream(), LONG))
+                    .as("after a stop in mode " + mode)
+                    .isEqualTo(Divergence.NONE);
+        }
+    }
+
+    @Test
+    void anEmptyPidFileDoesNotPreventAStart() throws Exception {
+        for (byte[] content : List.of(new byte[0], new byte[80])) {
+            a.postgres.stop(StopMode.IMMEDIATE, LONG);
+            Files.write(a.dataDir().resolve("postmaster.pid"), content);
+            a.postgres.startPrimary(NONE, LONG);
+        }
+    }
+
+    @Test
+    void aBackendThatOutlivesAgentAndPostmasterIsKilledByTheNextAgent() throws Exception {
+        try (Connection connection = a.connect();
+                Statement statement = connection.createStatement()) {
+            signal("STOP", Long.parseLong(LocalSql.text(statement, "SELECT pg_backend_pid()")));
+            a.postgres.close();
+            signal("KILL", a.postmasterPid());
+            await("only the backend lives", () -> a.living().size() == 1);
+
+            try (PgPostgres nextAgent = new PgPostgres(a.config)) {
+                nextAgent.beginAfterFormer();
+                await(
+                        "PostgreSQL counts as stopped",
+                        () -> nextAgent.observe(LONG).isStopped());
+            }
+        }
+    }
+
+    @Test
+    void aFailedStartDoesNotUndoTheUsersEditOfPgHba() throws Exception {
+        Path hba = a.dataDir().resolve("pg_hba.conf");
+        String rule = "host reports reader 127.0.0.1/32 reject";
+        Files.writeString(hba, rule + "\n", StandardOpenOption.APPEND);
+        a.postgres.stop(StopMode.FAST, LONG);
+        PostgresSettings broken = with(Map.of("shared_preload_libraries", "missing"));
+        assertThatThrownBy(() -> a.postgres.startPrimary(broken, LONG)).isInstanceOf(PostgresException.class);
+
+        a.postgres.startPrimary(broken, LONG);
+
+        assertThat(hba).content().contains(rule);
+    }
+
+    private void startStandby() throws Exception {
+        a.keepSlotFor(b);
+        b.postgres.cloneFrom(NONE, Optional.of(a.upstream()), LONG);
+        b.postgres.startReplica(NONE, Optional.of(a.upstream()), LONG);
+        await("streaming", () -> b.view().isStreaming());
+    }
+
+    private static PostgresSettings with(Map<String, String> parameters) {
+        return new PostgresSettings(new TreeMap<>(parameters), Map.of(), List.of());
+    }
+
+    private static Control control(PgFixture node) {
+        return node.view().control().orElseThrow();
+    }
+}
