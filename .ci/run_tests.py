@@ -78,7 +78,8 @@ class TestClass:
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
         # A whole Kubernetes needs the machine for itself: beside other classes it would exceed CLASS_MINUTES_MAX.
-        self.runs_alone = "KubernetesNode.start()" in source
+        # A class that saturates the CPUs would make the others fail.
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property

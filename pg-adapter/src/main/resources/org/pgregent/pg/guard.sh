@@ -10,7 +10,7 @@
 # One exception: the timeout of a hardware watchdog is set by perl, because bash has no ioctl.
 #
 # Commands come through the fifo "commands", one a line, each with a number that the answer repeats:
-#   deadline N D G    by D no process of the data folder lives: asked to quit at D - G, killed at D - G/2.
+#   deadline N D G    from D on no process of the data directory can commit: suspended and asked to quit at D - G, killed at D - G/2.
 #                     The latest command counts, also with an earlier D (a shorter lease).
 #   deadline N D G W LEAST DRIVER DEVICE
 #                     the same, with the hardware watchdog DEVICE (each byte as \xNN) set to W seconds at most. A device that
@@ -44,6 +44,7 @@ searched=0              # when servers were last looked for by their working fol
 held=                   # file descriptor 5 is the data folder
 report=                 # what was done, for the log
 postmaster=             # its pid, if it was found
+children=               # the pids of its children, once they are suspended
 declare -A prey=()      # pid -> start time, of all that is to die
 declare -A parent=()    # pid -> parent, of one look
 device= driver=         # file descriptor 6 is this hardware watchdog
@@ -128,38 +129,53 @@ scan() {
     if [[ $1 == all ]]; then now; searched=$now; fi
 }
 
-# With each deadline: when the time has come, there may be no descriptor to find the postmaster with. The disk is asked only if none
-# is known. Its children are left out, for by then their pids may be those of others.
-note_postmaster() {
-    [[ -n $postmaster ]] && is_prey "$postmaster" && return
-    scan all
-    postmaster=
-    local pid
-    for pid in "${!prey[@]}"; do
-        [[ -n ${prey[${parent[$pid]:-0}]} ]] || postmaster=$pid
-    done
-    [[ -z $postmaster ]] || prey=([$postmaster]=${prey[$postmaster]})
+# Sets named to the pid in postmaster.pid, and fails unless that is a living server. Single-user mode writes a minus sign.
+peek() {
+    read -r named <"$data/postmaster.pid" || return 1
+    named=${named#-}
+    [[ $named == [0-9]* ]] && look "$named" && is_server
 }
 
-# The cheap look in between: whom does postmaster.pid name? Single-user mode writes a minus sign.
-peek() {
-    local pid
-    read -r pid <"$data/postmaster.pid" || return 1
-    pid=${pid#-}
-    [[ $pid == [0-9]* ]] && look "$pid" && is_server
+# Called with each deadline, because there may be no free descriptor when the time has come. It reads the disk only if no postmaster
+# is known. It never scans: on a busy server a scan can take longer than the lease.
+note_postmaster() {
+    [[ -n $postmaster ]] && is_prey "$postmaster" && return
+    postmaster=
+    peek && works_here "/proc/$named" && postmaster=$named prey=([$named]=$start)
+}
+
+# This is the only step that must be complete by D, so it uses as little CPU time as possible. A process with a pending SIGSTOP
+# executes no further instruction. SIGQUIT would not do, from here or from the postmaster: thousands of exiting backends take the CPU
+# from the sender before it has reached the last one. A suspended postmaster reaps no child, so none of these pids can be reused.
+suspend_server() {
+    children=
+    [[ -n $postmaster ]] && slay STOP "$postmaster" || return 1
+    IFS= read -r children <"/proc/$postmaster/task/$postmaster/children"
+    kill -STOP $children
+    now
+    report+=" suspended at $now"
 }
 
 ask_to_quit() {
     local pid
     note_postmaster
-    scan
-    for pid in "${!prey[@]}"; do
-        # A postmaster is prey whose parent is none. It tells its children.
-        [[ -n ${prey[${parent[$pid]:-0}]} ]] || { slay QUIT "$pid" && report+=" quit:$pid"; }
-    done
+    if suspend_server; then
+        # The postmaster passes the signal on, in case the list was unreadable or lacks a child that was just being forked.
+        kill -QUIT $children "$postmaster"
+        kill -CONT "$postmaster"
+        report+=" quit:$postmaster"
+        # Descendants, such as an archive_command, can be recognized only while their parents live.
+        scan
+        kill -CONT $children
+    else
+        scan all
+        for pid in "${!prey[@]}"; do
+            [[ -n ${prey[${parent[$pid]:-0}]} ]] || { slay QUIT "$pid" && report+=" quit:$pid"; }
+        done
+    fi
     asked=1
     # The agent has stopped PostgreSQL itself, and may only be waiting for the store. Otherwise it has to disarm, or the machine is reset.
-    (( busy )) || close_device
+    [[ -n $postmaster ]] || (( busy )) || close_device
 }
 
 kill_all() {
@@ -294,10 +310,13 @@ abandoned() {
 
 now
 [[ -n $now ]] && look $$ || exit 1
+# This needs RLIMIT_NICE (LimitNICE in the systemd unit). With autogroup scheduling only the priority of the session counts.
+priority=normal
+if renice -n -20 -p $$ &>/dev/null; then priority=high; { echo -20 >/proc/$$/autogroup; } 2>/dev/null; fi
 printf '%s %s\n' "$$" "$start" >"$dir/pid.new" && mv -f "$dir/pid.new" "$dir/pid" || exit 1
-say "guarding $data"
 # What bash itself complains of would be written to the log, and that disk may hang.
 exec 2>/dev/null
+say "guarding $data at $priority priority"
 line= piece=
 while :; do
     act
