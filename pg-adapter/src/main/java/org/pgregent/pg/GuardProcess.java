@@ -35,6 +35,14 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     private static final long NANOS_PER_MILLI = 1_000_000;
     private static final Duration POLL = Duration.ofMillis(5);
 
+    /** How long {@link #observe} waits for an answer if it cannot read the guard's state from /proc. */
+    private static final Duration PING = Duration.ofSeconds(1);
+
+    /** The arguments of a ping: the guard does not exit by itself while this process lives. */
+    private final String agent = ProcFs.stat(ProcessHandle.current().pid())
+            .map(self -> " " + self.pid() + " " + self.startTicks())
+            .orElseThrow();
+
     private final PgConfig config;
     private final Path folder;
     private final Watchdog watchdog;
@@ -71,7 +79,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         }
     }
 
-    /** A guard that was stopped (SIGSTOP) lives and guards nothing. One that cannot be looked at does not count either. */
+    /** A guard that was stopped (SIGSTOP) lives and guards nothing. */
     @Override
     public synchronized GuardView observe() {
         return isOnDuty() ? new GuardView(true, deadlineNanos, watchdog.hasFailed()) : GuardView.ABSENT;
@@ -86,8 +94,9 @@ public final class GuardProcess implements Deadman, AutoCloseable {
                     .filter(now -> now.startTicks() == guard.startTicks() && now.isAlive() && !now.isStopped())
                     .isPresent();
         } catch (UncheckedIOException e) {
-            LOG.warn("the guard cannot be looked at: {}", DataFolder.reason(e.getCause()));
-            return false;
+            // Reading /proc needs a free file descriptor, and the pipe is open already.
+            LOG.debug("cannot read the state of the guard; sending it a ping", e);
+            return send("ping", agent, Deadline.in(PING)).isPresent();
         }
     }
 
@@ -96,7 +105,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         Deadline deadline = Deadline.in(timeout);
         Optional<Long> last = deadlineNanos;
         try {
-            if (isOnDuty() && ask("ping", "", deadline).isPresent()) {
+            if (isOnDuty() && ask("ping", agent, deadline).isPresent()) {
                 return true;
             }
             disconnect();
@@ -195,9 +204,10 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     }
 
     private Optional<GuardPipe.Answer> tell(String verb, String arguments, Deadline deadline) {
-        if (!isOnDuty()) {
-            return Optional.empty();
-        }
+        return isOnDuty() ? send(verb, arguments, deadline) : Optional.empty();
+    }
+
+    private Optional<GuardPipe.Answer> send(String verb, String arguments, Deadline deadline) {
         try {
             return ask(verb, arguments, deadline);
         } catch (IOException e) {
@@ -255,7 +265,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     private boolean connect(ProcFs.Stat process, Deadline deadline) throws IOException, InterruptedException {
         guard = process;
         pipe = new GuardPipe(folder);
-        if (ask("ping", "", deadline).isPresent()) {
+        if (ask("ping", agent, deadline).isPresent()) {
             return true;
         }
         disconnect();

@@ -11,16 +11,18 @@
 #
 # Commands come through the fifo "commands", one a line, each with a number that the answer repeats:
 #   deadline N D G    from D on no process of the data directory can commit: suspended and asked to quit at D - G, killed at D - G/2.
+#                     A server with many backends is suspended earlier, but not before D - 2 G.
 #                     The latest command counts, also with an earlier D (a shorter lease).
 #   deadline N D G W LEAST DRIVER DEVICE
 #                     the same, with the hardware watchdog DEVICE (each byte as \xNN) set to W seconds at most. A device that
 #                     can only do less than LEAST seconds is not used. The answer has a fourth word: the device's timeout, "closed",
 #                     or why it cannot be used. Without these arguments the device is closed.
 #   disarm N          no deadline any more
-#   ping N
+#   ping N PID START  names the agent's process by its pid and start time
 #   quit N            ends the guard and removes its fifos
 # Answers go through the fifo "answers": "ok N D" or "no N D", where D is the deadline it has now, or "none".
-# Past D it kills whatever server of that folder is started, until another deadline or "disarm" arrives.
+# Past D it kills every server that is started in that directory, until another deadline or "disarm" arrives. It exits when D has
+# passed and the agent has been dead for a minute. The only server that it spares is one that is finishing a clean shutdown.
 
 LC_ALL=C
 dir=$1 data=$2 name=$3
@@ -45,6 +47,9 @@ held=                   # file descriptor 5 is the data folder
 report=                 # what was done, for the log
 postmaster=             # its pid, if it was found
 children=               # the pids of its children, once they are suspended
+spared=                 # the postmaster's pid, if it may finish its shutdown
+agent= agent_start=     # the agent's pid and start time
+attended=0              # when the agent was last found alive
 declare -A prey=()      # pid -> start time, of all that is to die
 declare -A parent=()    # pid -> parent, of one look
 device= driver=         # file descriptor 6 is this hardware watchdog
@@ -156,10 +161,39 @@ suspend_server() {
     report+=" suspended at $now"
 }
 
+# Whether the suspended server can never commit again: it has accepted a shutdown request, and only processes that run no SQL are
+# left. Titles are matched at their end, which no client can choose. Any doubt means no.
+is_finishing() {
+    local pid title program
+    local -a lock
+    local harmless='^postgres: (.*: )?(checkpointer( performing shutdown checkpoint)?|logger|stats collector|io worker [0-9]+'
+    harmless+='|archiver( (archiving|last was|failed on) [0-9A-F][0-9A-Za-z.]*)?|walsender .* streaming [0-9A-F]+/[0-9A-F]+)$'
+    [[ -n $children ]] && read -r -d '' program <"/proc/$postmaster/cmdline" || return 1
+    for pid in $children; do
+        title=unreadable
+        read -r -d '' title <"/proc/$pid/cmdline"
+        # An exiting process has no title. A new connection has the postmaster's until it is admitted, and none is admitted now.
+        [[ -z $title || $title == "$program" || $title =~ $harmless ]] || return 1
+    done
+    mapfile -t lock <"$data/postmaster.pid" && [[ ${lock[0]} == "$postmaster" && ${lock[7]} == stopping ]]
+}
+
+# Killing this server would prevent nothing, and would cost a crash recovery.
+spare() {
+    kill -CONT $children "$postmaster"
+    spared=$postmaster busy=1 report=
+    close_device
+    say "deadline $deadline: postmaster $spared has no backends left and may finish its shutdown"
+}
+
+is_spared() { [[ -n $spared ]] && is_prey "$spared" && ! { peek && [[ $named != "$spared" ]]; }; }
+
 ask_to_quit() {
     local pid
+    spared=
     note_postmaster
     if suspend_server; then
+        if is_finishing; then spare; return; fi
         # The postmaster passes the signal on, in case the list was unreadable or lacks a child that was just being forked.
         kill -QUIT $children "$postmaster"
         kill -CONT "$postmaster"
@@ -244,17 +278,29 @@ feed() {
     if (( left > 30 && wait > left - 20 )); then wait=$(( left - 20 )); fi
 }
 
+# Sets lead to how long before D the server is suspended: one millisecond for each child, at least G and at most 2 G. Until D - 2 G
+# the agent may still renew the lease. Before that time nothing is counted, so a healthy primary pays nothing for this.
+set_lead() {
+    local -a pids=()
+    lead=$(( 2 * margin ))
+    (( now >= deadline - lead )) || return
+    [[ -z $postmaster ]] || read -r -a pids <"/proc/$postmaster/task/$postmaster/children"
+    (( ${#pids[@]} >= lead )) || lead=$(( ${#pids[@]} > margin ? ${#pids[@]} : margin ))
+}
+
 # One step of what the time asks for. Sets wait, in milliseconds.
 act() {
     now
     if [[ -z $deadline ]]; then wait=1000; return; fi
-    if (( now < deadline - margin )); then
+    set_lead
+    if (( now < deadline - lead )); then
         # Not one long sleep: timers stand still while the machine sleeps, this clock does not.
-        wait=$(( deadline - margin - now )); (( wait > 250 )) && wait=250
+        wait=$(( deadline - lead - now )); (( wait > 250 )) && wait=250
         feed
         return
     fi
-    if (( ! asked )); then ask_to_quit; fi
+    (( asked )) || is_spared || ask_to_quit
+    if [[ -n $spared ]]; then wait=50; return; fi
     now
     if (( now < deadline - margin / 2 )); then
         if (( busy )); then scan; fi
@@ -264,12 +310,21 @@ act() {
     if (( busy || now - searched >= 500 )) || peek; then kill_all; fi
     wait=$(( busy ? 20 : 50 ))
     # Not before all are dead: a log on a disk that hangs would hold up the killing.
-    if (( ! busy )) && [[ -n $report ]]; then say "deadline $deadline:$report; none lives at $now"; report=; fi
+    if (( ! busy )) && [[ -n $report ]]; then report_kill; fi
+}
+
+# An operator whose server is killed at each start does not know of the guard's own log, so the system log is written too.
+report_kill() {
+    say "deadline $deadline:$report; none lives at $now"
+    report=
+    logger -t pgregent-guard -p daemon.warning -- "Terminated PostgreSQL in $data: the leader lease has expired, and another node" \
+        "may be primary. To run it without pgregent, stop the agent and wait until the guard (pid $$) has exited, which takes a minute." \
+        3>&- 4>&- 5<&- 6>&- &
 }
 
 answer() { printf '%s %s %s\n' "$1" "$2" "${deadline:-none}${3:+ $3}" >&4; }
 
-rearm() { asked=0 busy=0 searched=0; }
+rearm() { asked=0 busy=0 searched=0 spared=; }
 
 obey() {
     local verb=$1 n=$2
@@ -283,7 +338,7 @@ obey() {
             answer ok "$n" "${5:+$watchdog}"
             note_postmaster ;;
         disarm) deadline= held= postmaster= prey=(); exec 5<&-; close_device; rearm; answer ok "$n" ;;
-        ping) answer ok "$n" ;;
+        ping) agent=$3 agent_start=$4 attended=$now; answer ok "$n" ;;
         quit) answer ok "$n"; leave ;;
         *) answer no "$n" ;;
     esac
@@ -308,6 +363,17 @@ abandoned() {
     (( now > deadline + 60000 ))
 }
 
+# A living agent may be frozen just before it starts a server, so the guard stays for as long as that process exists, and a minute
+# longer for a server that it has already forked. After that, only an operator starts one.
+orphaned() {
+    [[ -n $agent && -n $deadline ]] && (( now > deadline )) || return 1
+    # A process that exists but cannot be read counts as alive.
+    if [[ -e /proc/$agent ]] && { ! look $$ || { look "$agent" && [[ $start == "$agent_start" ]]; }; }; then attended=$now; fi
+    (( now > attended + 60000 && now > deadline + 60000 && asked && ! busy )) || return 1
+    scan all
+    (( ! busy ))
+}
+
 now
 [[ -n $now ]] && look $$ || exit 1
 # This needs RLIMIT_NICE (LimitNICE in the systemd unit). With autogroup scheduling only the priority of the session counts.
@@ -329,6 +395,6 @@ while :; do
         line+=$piece        # half a line at the end of the wait; the rest follows
         (( term )) && [[ -z $deadline ]] && leave
         term=0
-        abandoned && leave
+        if abandoned || orphaned; then leave; fi
     fi
 done

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.sql.Connection;
+import java.sql.DriverManager;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -386,6 +387,65 @@ class GuardIT {
             visitor.destroyForcibly();
             namesake.destroyForcibly();
         }
+    }
+
+    /** A smart shutdown lets sessions go on committing, although postmaster.pid says "stopping". */
+    @Test
+    void doesNotSpareAShutdownWhileASessionLives() throws Exception {
+        node.primary();
+        node.sql("CREATE ROLE checkpointer LOGIN PASSWORD 'x'");
+        node.guard.ensure(LONG);
+        String url = "jdbc:postgresql://127.0.0.1:" + node.config.network().port() + "/postgres";
+        Connection session = DriverManager.getConnection(url, "checkpointer", "x");
+        try {
+            signal("TERM", node.postmasterPid());
+            await("the shutdown", () -> Files.readString(node.dataDir().resolve("postmaster.pid")).contains("stopping"));
+            letADeadlinePass();
+            assertThat(Files.readString(guardFile("guard.log"))).doesNotContain("may finish");
+        } finally {
+            session.abort(Runnable::run);
+        }
+    }
+
+    /** After a crash the server has the same few processes as in a shutdown checkpoint, but it is going to accept writes again. */
+    @Test
+    void doesNotSpareAServerThatRestartsAfterACrash() throws Exception {
+        node.primary();
+        node.guard.ensure(LONG);
+        String pidOf = "SELECT pid FROM pg_stat_activity WHERE backend_type = '%s'";
+        long checkpointer = Long.parseLong(node.ask(pidOf.formatted("checkpointer")));
+        long walWriter = Long.parseLong(node.ask(pidOf.formatted("walwriter")));
+        signal("STOP", checkpointer);
+        signal("KILL", walWriter);
+        await("only postmaster and checkpointer are left", () -> node.living().size() <= 2);
+        assertThat(node.guard.arm(in(Duration.ZERO), BRIEF, LONG)).isTrue();
+        await("PostgreSQL is gone", () -> node.living().isEmpty());
+        assertThat(Files.readString(guardFile("guard.log"))).doesNotContain("may finish");
+    }
+
+    /** A frozen agent may still start a server, however long ago the deadline was. */
+    @Test
+    void staysLongAfterTheDeadlineWhileItsAgentLivesAndReportsKillsToTheSystemLog() throws Exception {
+        node.primary();
+        node.guard.ensure(LONG);
+        node.guard.quit(LONG);
+        Path systemLog = folder.resolve("syslog");
+        Path logger = Files.writeString(folder.resolve("logger"), "#!/bin/sh\necho \"$*\" >>" + systemLog);
+        assertThat(logger.toFile().setExecutable(true)).isTrue();
+        // The minute is shortened to a tenth of a second.
+        Path script = Files.writeString(
+                folder.resolve("guard.sh"), Files.readString(guardFile("guard.sh")).replace("60000", "100"));
+        ProcessBuilder builder = new ProcessBuilder(
+                "bash", script.toString(), guardFile("").toString(), node.dataDir().toString(), "postgres");
+        builder.environment().merge("PATH", folder.toString(), (path, first) -> first + ":" + path);
+        Process guard = builder.start();
+        await("the guard has started", () -> Files.exists(guardFile("pid")));
+        node.guard.ensure(LONG);
+
+        letADeadlinePass();
+
+        await("the message", () -> Files.exists(systemLog) && Files.readString(systemLog).contains("Terminated PostgreSQL in " + node.dataDir()));
+        assertThat(guard.waitFor(2, TimeUnit.SECONDS)).as("the guard has exited").isFalse();
     }
 
     @Test

@@ -37,6 +37,18 @@ final class LeftRunning {
         this.lastKnown = lastKnown;
     }
 
+    /**
+     * For a clean stop before the DCS was reached. The guard of a former agent would kill a server that an operator starts afterwards,
+     * so it is ended if it has nothing to guard.
+     */
+    void endGuardIfStopped() {
+        PostgresView server = postgres.observe(LOOK);
+        // A data directory that is missing may have been moved while its server runs.
+        if (server.isStopped() && server.dataDir() == PostgresView.DataDir.PRESENT && guard.ensure(LOOK)) {
+            guard.quit(LOOK);
+        }
+    }
+
     void look() throws InterruptedException {
         if (lastKnown.paused()) {
             return;

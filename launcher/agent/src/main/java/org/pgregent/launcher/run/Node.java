@@ -99,6 +99,7 @@ public final class Node implements Work {
                 injector.getInstance(DuplicateName.class).check(stopping::get);
                 if (stopping.get()) {
                     LOG.info("ending before the store was reached");
+                    injector.getInstance(LeftRunning.class).endGuardIfStopped();
                     return 0;
                 }
                 return runAgent(postgres);
