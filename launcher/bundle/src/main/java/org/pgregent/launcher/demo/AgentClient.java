@@ -113,6 +113,6 @@ public final class AgentClient {
         properties.setProperty("socketTimeout", "5");
         properties.setProperty("ApplicationName", "regent demo");
         return DriverManager.getConnection(
-                "jdbc:postgresql://127.0.0.1:" + node.postgresPort() + "/postgres", properties);
+                "jdbc:postgresql://" + node.at(node.postgresPort()) + "/postgres", properties);
     }
 }

@@ -10,6 +10,7 @@ import java.nio.file.attribute.UserPrincipal;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -60,13 +61,19 @@ public final class LocalCluster implements AutoCloseable {
     /** @param ports free ones, {@link #PORTS_PER_NODE} for each node there is to be */
     public static LocalCluster create(String purpose, Timers timers, String classPath, List<Integer> ports)
             throws IOException, InterruptedException {
+        return create(purpose, timers, classPath, ports, Collections.nCopies(ports.size() / PORTS_PER_NODE, DemoNode.Host.LOOPBACK));
+    }
+
+    /** @param hosts one for each node */
+    public static LocalCluster create(String purpose, Timers timers, String classPath, List<Integer> ports, List<DemoNode.Host> hosts)
+            throws IOException, InterruptedException {
         Optional<AsUser> user = AsUser.amRoot() ? AsUser.named("postgres") : Optional.empty();
         if (AsUser.amRoot() && user.isEmpty()) {
             throw new IOException(
                     "there is no user postgres to run PostgreSQL as: install PostgreSQL, or run this as another user than root");
         }
         Path folder = Files.createTempDirectory("pgregent-" + purpose + "-").toRealPath();
-        LocalCluster cluster = new LocalCluster(folder, user, ports, timers, classPath);
+        LocalCluster cluster = new LocalCluster(folder, user, ports, hosts, timers, classPath);
         try {
             cluster.prepare();
             return cluster;
@@ -76,7 +83,7 @@ public final class LocalCluster implements AutoCloseable {
         }
     }
 
-    private LocalCluster(Path folder, Optional<AsUser> user, List<Integer> ports, Timers timers, String classPath) {
+    private LocalCluster(Path folder, Optional<AsUser> user, List<Integer> ports, List<DemoNode.Host> hosts, Timers timers, String classPath) {
         this.folder = folder;
         this.user = user;
         byte[] secret = new byte[12];
@@ -93,6 +100,7 @@ public final class LocalCluster implements AutoCloseable {
                     i,
                     "n" + i,
                     folder.resolve("n" + i),
+                    hosts.get(i - 1),
                     own.get(0),
                     own.get(1),
                     new DemoNode.QuorumPorts(own.get(2), own.get(3), own.get(4))));
@@ -110,7 +118,7 @@ public final class LocalCluster implements AutoCloseable {
         }
         StringBuilder passwords = new StringBuilder();
         nodes.forEach(node -> passwords.append(
-                "127.0.0.1:" + node.postgresPort() + ":*:" + LocalConfig.SUPERUSER + ":" + shape.password() + "\n"));
+                node.at(node.postgresPort()) + ":*:" + LocalConfig.SUPERUSER + ":" + shape.password() + "\n"));
         writePrivate(pgpass(), passwords.toString());
         giveAway(folder);
     }
@@ -177,6 +185,7 @@ public final class LocalCluster implements AutoCloseable {
     /** A session of its own, so that Ctrl-C in the terminal reaches the demo only. */
     public void start(DemoNode node) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("setsid"));
+        command.addAll(node.host().prefix());
         List<String> agent = Jvm.command(readableClassPath(), node.configFile().toString());
         command.addAll(user.map(u -> u.prefix(agent)).orElse(agent));
         ProcessBuilder builder = new ProcessBuilder(command)

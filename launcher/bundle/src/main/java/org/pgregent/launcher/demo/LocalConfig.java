@@ -22,13 +22,13 @@ final class LocalConfig {
         Map<String, Object> config = new LinkedHashMap<>();
         config.put("scope", shape.scope());
         config.put("name", node.name());
-        config.put("restapi", Map.of("listen", "127.0.0.1:" + node.restPort()));
+        config.put("restapi", Map.of("listen", node.at(node.restPort())));
         Map<String, Object> servers = new LinkedHashMap<>();
         for (DemoNode each : all) {
             DemoNode.QuorumPorts ports = each.quorum();
             servers.put(
                     String.valueOf(each.number()),
-                    "127.0.0.1:" + ports.peer() + ":" + ports.election() + ":" + ports.client());
+                    each.at(ports.peer()) + ":" + ports.election() + ":" + ports.client());
         }
         config.put(
                 "zookeeper",
@@ -70,8 +70,8 @@ final class LocalConfig {
 
     private static Map<String, Object> postgresql(DemoNode node, Shape shape) {
         return ordered(
-                "listen", "127.0.0.1:" + node.postgresPort(),
-                "connect_address", "127.0.0.1:" + node.postgresPort(),
+                "listen", node.at(node.postgresPort()),
+                "connect_address", node.at(node.postgresPort()),
                 "data_dir", node.dataDir().toString(),
                 "pgpass", node.folder().resolve("pgpass.agent").toString(),
                 "authentication",

@@ -25,8 +25,8 @@ class DemoTableTest {
 
     @Test
     void everyMemberOfALocalClusterKnowsAllServers() {
-        DemoNode one = new DemoNode(1, "n1", Path.of("/x/n1"), 1, 2, new QuorumPorts(3, 4, 5));
-        DemoNode two = new DemoNode(2, "n2", Path.of("/x/n2"), 6, 7, new QuorumPorts(8, 9, 10));
+        DemoNode one = new DemoNode(1, "n1", Path.of("/x/n1"), DemoNode.Host.LOOPBACK, 1, 2, new QuorumPorts(3, 4, 5));
+        DemoNode two = new DemoNode(2, "n2", Path.of("/x/n2"), DemoNode.Host.LOOPBACK, 6, 7, new QuorumPorts(8, 9, 10));
         LocalConfig.Shape shape = new LocalConfig.Shape("demo", new LocalConfig.Timers(5, 1, 1, 5), "0123456789abcdef");
 
         assertThat(LocalConfig.of(two, List.of(one, two), shape).toString())

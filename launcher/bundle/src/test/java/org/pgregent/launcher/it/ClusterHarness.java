@@ -15,6 +15,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -55,10 +56,16 @@ public final class ClusterHarness implements AutoCloseable {
     /** Creates the cluster without starting it. */
     public static ClusterHarness create(String name, int size, LocalCluster.Timers timers)
             throws IOException, InterruptedException {
-        List<Integer> ports = FreePorts.take(size * LocalCluster.PORTS_PER_NODE);
+        return create(name, Collections.nCopies(size, DemoNode.Host.LOOPBACK), timers);
+    }
+
+    /** The same with one node on each of these hosts. */
+    static ClusterHarness create(String name, List<DemoNode.Host> hosts, LocalCluster.Timers timers)
+            throws IOException, InterruptedException {
+        List<Integer> ports = FreePorts.take(hosts.size() * LocalCluster.PORTS_PER_NODE);
         return new ClusterHarness(
                         name,
-                        LocalCluster.create("it-" + name, timers, Program.jar().toString(), ports))
+                        LocalCluster.create("it-" + name, timers, Program.jar().toString(), ports, hosts))
                 .withPostgres(TestedPostgres.binDir());
     }
 

@@ -1,0 +1,171 @@
+package org.pgregent.launcher.it;
+
+import static java.util.stream.Collectors.joining;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.launcher.it.SyncSteps.assertNoRowIsLost;
+import static org.pgregent.launcher.it.SyncSteps.awaitVoters;
+import static org.pgregent.launcher.it.SyncSteps.awaitWrites;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.pgregent.dcs.testkit.ServerProcess;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Three nodes in strict synchronous mode, each in a network namespace with its own DCS member and its own writing client. */
+@Timeout(900)
+class NetworkBadDaysIT {
+
+    /** A commit that needs no standby. An isolated primary in strict mode acknowledges no other, although it is still a primary. */
+    private static final String LOCAL_COMMIT = "SELECT set_config('synchronous_commit', 'local', false), txid_current()";
+
+    enum Dcs {
+        ETCD,
+        EMBEDDED
+    }
+
+    private enum Loss {
+        BOTH_DIRECTIONS,
+        INCOMING,
+        OUTGOING
+    }
+
+    @TempDir
+    Path directory;
+
+    private final List<ServerProcess> etcd = new ArrayList<>();
+    private Namespaces network;
+
+    @BeforeEach
+    void makeNetwork() throws Exception {
+        network = new Namespaces(3);
+    }
+
+    @AfterEach
+    void removeNetwork() throws Exception {
+        etcd.forEach(ServerProcess::close);
+        network.close();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void thePrimaryIsCutOffWithItsDcsMember(Dcs dcs) throws Exception {
+        try (ClusterHarness harness = start("partition", dcs)) {
+            for (Loss loss : Loss.values()) {
+                awaitVoters(harness, "/sync", 1);
+                DemoNode old = awaitWrites(harness);
+                assertThat(harness.answer(old, LOCAL_COMMIT)).isEqualTo("local");
+
+                long cut = System.nanoTime();
+                isolate(harness, old, loss);
+                DemoNode next = awaitTheOnlyPrimary(harness, old);
+                harness.awaitWritesOn(next, cut);
+                long gap = harness.assertOneAfterTheOther(old, next, cut);
+
+                long healed = System.nanoTime();
+                network.heal();
+                long whole = harness.awaitWhole();
+                assertNoRowIsLost(harness);
+                System.out.printf(
+                        "MEASURED %s, primary loses %s: no writes for %.1f s, all stream %.1f s after the repair%n",
+                        dcs, loss, gap / 1e9, (whole - healed) / 1e9);
+            }
+        }
+    }
+
+    /** Without a timeout, both ends of a replication connection would wait for TCP's next retransmission, which is 20 s away by then. */
+    @Test
+    void replicationIsCutForHalfAMinute() throws Exception {
+        try (ClusterHarness harness = start("replication-cut", Dcs.EMBEDDED)) {
+            awaitVoters(harness, "/sync", 1);
+            DemoNode primary = awaitWrites(harness);
+
+            for (DemoNode standby : harness.nodesBut(primary)) {
+                network.drop(standby, primary, "tcp dport " + primary.postgresPort());
+                network.drop(primary, standby, "tcp sport " + primary.postgresPort());
+            }
+            TimeUnit.SECONDS.sleep(30);
+            String senders = harness.answer(primary, "SELECT count(*) FROM pg_stat_replication");
+            List<String> receivers = new ArrayList<>();
+            for (DemoNode standby : harness.nodesBut(primary)) {
+                receivers.add(harness.answer(standby, "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'"));
+            }
+            long healed = System.nanoTime();
+            network.heal();
+
+            harness.awaitWritesOn(primary, healed);
+            System.out.printf(
+                    "MEASURED first commit %.1f s after a cut of 30 s%n",
+                    (harness.writer(primary).firstAfter(healed).orElseThrow().nanos() - healed) / 1e9);
+            assertThat(senders).as("dead connections that still hold a slot").isEqualTo("0");
+            assertThat(receivers).as("dead connections on the standbys").containsOnly("0");
+            assertThat(assertNoRowIsLost(harness)).isEqualTo(primary);
+        }
+    }
+
+    private void isolate(ClusterHarness harness, DemoNode node, Loss loss) throws Exception {
+        for (DemoNode other : harness.nodesBut(node)) {
+            if (loss != Loss.OUTGOING) {
+                network.drop(other, node);
+            }
+            if (loss != Loss.INCOMING) {
+                network.drop(node, other);
+            }
+        }
+    }
+
+    /** Waits until another node has left recovery, and checks that the old primary commits nothing at that moment. */
+    private static DemoNode awaitTheOnlyPrimary(ClusterHarness harness, DemoNode old) throws Exception {
+        List<DemoNode> promoted = new ArrayList<>();
+        harness.await("a promotion", () -> promoted.addAll(harness.nodesBut(old).stream()
+                .filter(node -> harness.isInRecovery(node).equals(Optional.of(false)))
+                .toList()));
+        assertThat(harness.query(old, LOCAL_COMMIT)).as("a commit on the old primary").isEmpty();
+        assertThat(promoted).hasSize(1);
+        return promoted.get(0);
+    }
+
+    private ClusterHarness start(String name, Dcs dcs) throws Exception {
+        ClusterHarness harness = SyncSteps.inMode(
+                ClusterHarness.create(name + "-" + dcs, network.hosts(), ClusterHarness.STEADY), "strict");
+        for (DemoNode node : harness.nodes()) {
+            harness.edit(node, config -> {
+                ClusterHarness.section(config, "postgresql")
+                        .put("pg_hba", List.of("host all all samenet scram-sha-256", "host replication all samenet scram-sha-256"));
+                return config;
+            });
+        }
+        if (dcs == Dcs.ETCD) {
+            startEtcd(harness.nodes());
+            harness.withStore("etcd3", Map.of("hosts", harness.nodes().stream().map(node -> node.at(2379)).toList()));
+        }
+        harness.started().startWriters();
+        return harness;
+    }
+
+    private void startEtcd(List<DemoNode> nodes) throws Exception {
+        String members = nodes.stream().map(node -> node.name() + "=http://" + node.at(2380)).collect(joining(","));
+        for (DemoNode node : nodes) {
+            List<String> command = new ArrayList<>(node.host().prefix());
+            command.addAll(List.of(
+                    "etcd",
+                    "--name=" + node.name(),
+                    "--listen-client-urls=http://" + node.at(2379),
+                    "--advertise-client-urls=http://" + node.at(2379),
+                    "--listen-peer-urls=http://" + node.at(2380),
+                    "--initial-advertise-peer-urls=http://" + node.at(2380),
+                    "--initial-cluster=" + members));
+            etcd.add(ServerProcess.start(node.name(), directory, command));
+        }
+    }
+}
