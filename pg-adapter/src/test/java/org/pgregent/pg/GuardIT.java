@@ -399,7 +399,8 @@ class GuardIT {
         Connection session = DriverManager.getConnection(url, "checkpointer", "x");
         try {
             signal("TERM", node.postmasterPid());
-            await("the shutdown", () -> Files.readString(node.dataDir().resolve("postmaster.pid")).contains("stopping"));
+            await("the shutdown", () -> Files.readString(node.dataDir().resolve("postmaster.pid"))
+                    .contains("stopping"));
             letADeadlinePass();
             assertThat(Files.readString(guardFile("guard.log"))).doesNotContain("may finish");
         } finally {
@@ -434,9 +435,14 @@ class GuardIT {
         assertThat(logger.toFile().setExecutable(true)).isTrue();
         // The minute is shortened to a tenth of a second.
         Path script = Files.writeString(
-                folder.resolve("guard.sh"), Files.readString(guardFile("guard.sh")).replace("60000", "100"));
+                folder.resolve("guard.sh"),
+                Files.readString(guardFile("guard.sh")).replace("60000", "100"));
         ProcessBuilder builder = new ProcessBuilder(
-                "bash", script.toString(), guardFile("").toString(), node.dataDir().toString(), "postgres");
+                "bash",
+                script.toString(),
+                guardFile("").toString(),
+                node.dataDir().toString(),
+                "postgres");
         builder.environment().merge("PATH", folder.toString(), (path, first) -> first + ":" + path);
         Process guard = builder.start();
         await("the guard has started", () -> Files.exists(guardFile("pid")));
@@ -444,8 +450,13 @@ class GuardIT {
 
         letADeadlinePass();
 
-        await("the message", () -> Files.exists(systemLog) && Files.readString(systemLog).contains("Terminated PostgreSQL in " + node.dataDir()));
-        assertThat(guard.waitFor(2, TimeUnit.SECONDS)).as("the guard has exited").isFalse();
+        await(
+                "the message",
+                () -> Files.exists(systemLog)
+                        && Files.readString(systemLog).contains("Terminated PostgreSQL in " + node.dataDir()));
+        assertThat(guard.waitFor(2, TimeUnit.SECONDS))
+                .as("the guard has exited")
+                .isFalse();
     }
 
     @Test

@@ -70,10 +70,16 @@ public record ConfigPlan(
         parameters.putAll(Gucs.walKeep(settings.parameters(), major, warnings::add));
         absolute(parameters, config, "hba_file", "pg_hba.conf");
         absolute(parameters, config, "ident_file", "pg_ident.conf");
+        Map<String, String> recovery =
+                role.standby() ? recovery(settings, config, role, major, warnings::add) : Map.of();
+        if (role.standby() && role.upstream().isPresent()) {
+            recovery.computeIfPresent(
+                    "primary_conninfo", (name, plain) -> ConnInfo.withTimeouts(plain, parameters.keySet()));
+        }
         return new ConfigPlan(
                 parameters,
                 commandLine,
-                role.standby() ? recovery(settings, config, role, major, warnings::add) : Map.of(),
+                recovery,
                 config.customConf()
                         .or(() -> Optional.ofNullable(settings.dynamic().get("custom_conf"))
                                 .map(String::valueOf))

@@ -4,6 +4,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.pgregent.core.model.Upstream;
@@ -35,7 +36,30 @@ public final class ConnInfo {
     private static final Map<String, String> KEEPALIVES =
             new TreeMap<>(Map.of("keepalives_idle", "30", "keepalives_interval", "10", "keepalives_count", "3"));
 
+    /**
+     * Both ends give up a replication connection after 10 s without a TCP acknowledgement. Otherwise it would go on only at TCP's next
+     * retransmission, long after the network is back, and the old WAL sender would keep the slot until then.
+     */
+    private static final Map<String, String> REPLICATION_TIMEOUTS = new TreeMap<>(
+            Map.of("tcp_keepalives_idle", "5", "tcp_keepalives_interval", "2", "tcp_user_timeout", "10000"));
+
     private ConnInfo() {}
+
+    /**
+     * Adds the timeouts of a replication connection. The WAL sender gets them as options, so that clients are not affected.
+     *
+     * @param configured the names of the user's server parameters; a timeout that is among them is left alone on both ends
+     */
+    static String withTimeouts(String conninfo, Set<String> configured) {
+        Map<String, String> keys = parse(conninfo);
+        REPLICATION_TIMEOUTS.forEach((parameter, value) -> {
+            if (!configured.contains(parameter)) {
+                keys.put(parameter.replace("tcp_keepalives", "keepalives"), value);
+                keys.merge("options", "-c " + parameter + "=" + value, (first, next) -> first + " " + next);
+            }
+        });
+        return render(keys);
+    }
 
     /**
      * How a program of that major version reaches the upstream.

@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -55,6 +56,13 @@ class ConnInfoTest {
                         + " keepalives_count=3 keepalives_idle=30 keepalives_interval=10 sslmode=verify-ca"
                         + " sslrootcert=/ca application_name=n2 channel_binding=require");
         assertThat(ConnInfo.of(LEADER, user, "n2", Optional.empty(), 17)).endsWith("sslnegotiation=direct");
+    }
+
+    @Test
+    void aTimeoutThatTheUserHasSetIsLeftAloneOnBothEnds() {
+        assertThat(ConnInfo.withTimeouts(
+                        "host=a keepalives_idle=30", Set.of("tcp_user_timeout", "tcp_keepalives_idle")))
+                .isEqualTo("host=a keepalives_idle=30 keepalives_interval=2 options='-c tcp_keepalives_interval=2'");
     }
 
     @Test

@@ -70,7 +70,7 @@ class PgConfigFilesTest {
 
                 # recovery.conf
                 # follows: n1
-                primary_conninfo = 'dbname=postgres user=replicator passfile=PASS host=10.0.0.1 port=5433 keepalives_count=3 keepalives_idle=30 keepalives_interval=10 sslmode=prefer application_name=n-2'
+                primary_conninfo = 'dbname=postgres user=replicator passfile=PASS host=10.0.0.1 port=5433 keepalives_count=3 keepalives_idle=5 keepalives_interval=2 sslmode=prefer application_name=n-2 options=''-c tcp_keepalives_idle=5 -c tcp_keepalives_interval=2 -c tcp_user_timeout=10000'' tcp_user_timeout=10000'
                 primary_slot_name = 'n_2'
                 restore_command = 'cp ''%f'''
                 recovery_target_timeline = 'latest'

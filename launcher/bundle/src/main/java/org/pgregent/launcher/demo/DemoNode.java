@@ -4,7 +4,8 @@ import java.nio.file.Path;
 import java.util.List;
 
 /** A member of a {@link LocalCluster}: its name, its folder and its ports. */
-public record DemoNode(int number, String name, Path folder, Host host, int postgresPort, int restPort, QuorumPorts quorum) {
+public record DemoNode(
+        int number, String name, Path folder, Host host, int postgresPort, int restPort, QuorumPorts quorum) {
 
     /** @param prefix runs a command on this host; empty for this machine's own network */
     public record Host(String address, List<String> prefix) {

@@ -61,11 +61,17 @@ public final class LocalCluster implements AutoCloseable {
     /** @param ports free ones, {@link #PORTS_PER_NODE} for each node there is to be */
     public static LocalCluster create(String purpose, Timers timers, String classPath, List<Integer> ports)
             throws IOException, InterruptedException {
-        return create(purpose, timers, classPath, ports, Collections.nCopies(ports.size() / PORTS_PER_NODE, DemoNode.Host.LOOPBACK));
+        return create(
+                purpose,
+                timers,
+                classPath,
+                ports,
+                Collections.nCopies(ports.size() / PORTS_PER_NODE, DemoNode.Host.LOOPBACK));
     }
 
     /** @param hosts one for each node */
-    public static LocalCluster create(String purpose, Timers timers, String classPath, List<Integer> ports, List<DemoNode.Host> hosts)
+    public static LocalCluster create(
+            String purpose, Timers timers, String classPath, List<Integer> ports, List<DemoNode.Host> hosts)
             throws IOException, InterruptedException {
         Optional<AsUser> user = AsUser.amRoot() ? AsUser.named("postgres") : Optional.empty();
         if (AsUser.amRoot() && user.isEmpty()) {
@@ -83,7 +89,13 @@ public final class LocalCluster implements AutoCloseable {
         }
     }
 
-    private LocalCluster(Path folder, Optional<AsUser> user, List<Integer> ports, List<DemoNode.Host> hosts, Timers timers, String classPath) {
+    private LocalCluster(
+            Path folder,
+            Optional<AsUser> user,
+            List<Integer> ports,
+            List<DemoNode.Host> hosts,
+            Timers timers,
+            String classPath) {
         this.folder = folder;
         this.user = user;
         byte[] secret = new byte[12];

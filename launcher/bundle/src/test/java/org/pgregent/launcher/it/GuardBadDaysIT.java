@@ -45,7 +45,8 @@ class GuardBadDaysIT {
             DemoNode node = harness.leader();
             long postmaster = harness.cluster().postmasterPid(node).orElseThrow();
             long guard = guardOf(node);
-            String agent = "--pid=" + harness.cluster().agent(node).orElseThrow().pid();
+            String agent =
+                    "--pid=" + harness.cluster().agent(node).orElseThrow().pid();
             String limit = asPostgres("prlimit", agent, "--nofile", "--output=SOFT", "--noheadings");
 
             asPostgres("prlimit", agent, "--nofile=0:");
@@ -94,7 +95,9 @@ class GuardBadDaysIT {
                 ClusterHarness harness = cluster("slow-shutdown", 2)) {
             DemoNode primary = harness.nodes().get(0);
             harness.edit(primary, config -> {
-                config.put("watchdog", Map.of("driver", "testing", "device", watchdog.path().toString()));
+                config.put(
+                        "watchdog",
+                        Map.of("driver", "testing", "device", watchdog.path().toString()));
                 return config;
             });
             harness.edit(harness.nodes().get(1), config -> {
@@ -106,9 +109,12 @@ class GuardBadDaysIT {
             Process slowDisk = holdUpWritesTo(primary.dataDir().resolve("global/pg_control"));
 
             etcd.freeze(0);
-            harness.await("the guard to stop the watchdog", () -> watchdog.written().endsWith("V"));
+            harness.await(
+                    "the guard to stop the watchdog", () -> watchdog.written().endsWith("V"));
             TimeUnit.SECONDS.sleep(5);
-            assertThat(harness.cluster().isPostgresAlive(primary)).as(harness.logsOf(primary)).isTrue();
+            assertThat(harness.cluster().isPostgresAlive(primary))
+                    .as(harness.logsOf(primary))
+                    .isTrue();
 
             slowDisk.destroy();
             long back = System.nanoTime();
@@ -123,7 +129,8 @@ class GuardBadDaysIT {
 
     /** Takes a read lease (F_SETLEASE), so that a process that opens the file for writing waits, by default for up to 45 s. */
     private static Process holdUpWritesTo(Path file) throws Exception {
-        String script = "$SIG{IO} = 'IGNORE'; open F, shift and fcntl F, 1024, 0 or die $!; syswrite STDOUT, 1; <STDIN>";
+        String script =
+                "$SIG{IO} = 'IGNORE'; open F, shift and fcntl F, 1024, 0 or die $!; syswrite STDOUT, 1; <STDIN>";
         Process holder = new ProcessBuilder("perl", "-e", script, file.toString()).start();
         assertThat(holder.getInputStream().read()).as("the lease on " + file).isEqualTo('1');
         return holder;
@@ -142,7 +149,8 @@ class GuardBadDaysIT {
     }
 
     private static long guardOf(DemoNode node) throws Exception {
-        return Long.parseLong(Files.readString(node.stateDir().resolve("guard/pid")).split(" ")[0]);
+        return Long.parseLong(
+                Files.readString(node.stateDir().resolve("guard/pid")).split(" ")[0]);
     }
 
     private static String asPostgres(String... command) throws Exception {

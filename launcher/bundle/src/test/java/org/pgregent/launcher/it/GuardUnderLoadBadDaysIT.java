@@ -157,9 +157,7 @@ class GuardUnderLoadBadDaysIT {
     }
 
     private static long stopMarginMillis() {
-        return SafeTimes.of(Duration.ofSeconds(TTL))
-                .stopMargin()
-                .toMillis();
+        return SafeTimes.of(Duration.ofSeconds(TTL)).stopMargin().toMillis();
     }
 
     private static long uptimeMillis() {

@@ -30,7 +30,9 @@ final class Namespaces implements AutoCloseable {
         run(enter(bridge), "ip link add name switch up type bridge; ip link set uplink master switch up");
         for (int i = 1; i <= count; i++) {
             long host = newNamespace();
-            run(enter(bridge), "ip link add port%d up master switch type veth peer name eth0 netns %d".formatted(i, host));
+            run(
+                    enter(bridge),
+                    "ip link add port%d up master switch type veth peer name eth0 netns %d".formatted(i, host));
             run(enter(host), """
                     ip link set lo up
                     ip address add %s/24 dev eth0
@@ -52,7 +54,10 @@ final class Namespaces implements AutoCloseable {
 
     /** @param match an nftables expression that selects the packets */
     void drop(DemoNode from, DemoNode to, String match) throws IOException, InterruptedException {
-        run(to.host().prefix(), "nft add rule ip faults input ip saddr %s %s drop".formatted(from.host().address(), match));
+        run(
+                to.host().prefix(),
+                "nft add rule ip faults input ip saddr %s %s drop"
+                        .formatted(from.host().address(), match));
     }
 
     void heal() throws IOException, InterruptedException {
@@ -71,7 +76,9 @@ final class Namespaces implements AutoCloseable {
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
         holders.add(holder);
-        assertThat(holder.getInputStream().read()).as("a new network namespace; run this test as root").isEqualTo('\n');
+        assertThat(holder.getInputStream().read())
+                .as("a new network namespace; run this test as root")
+                .isEqualTo('\n');
         return holder.pid();
     }
 
@@ -90,7 +97,8 @@ final class Namespaces implements AutoCloseable {
     @Override
     public void close() throws IOException {
         try {
-            // The kernel would remove the link with its namespace, but perhaps only after the next test has needed the name.
+            // The kernel would remove the link with its namespace, but perhaps only after the next test has needed the
+            // name.
             run(List.of(), "ip link delete " + uplink);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -27,7 +27,8 @@ import org.pgregent.launcher.demo.DemoNode;
 class NetworkBadDaysIT {
 
     /** A commit that needs no standby. An isolated primary in strict mode acknowledges no other, although it is still a primary. */
-    private static final String LOCAL_COMMIT = "SELECT set_config('synchronous_commit', 'local', false), txid_current()";
+    private static final String LOCAL_COMMIT =
+            "SELECT set_config('synchronous_commit', 'local', false), txid_current()";
 
     enum Dcs {
         ETCD,
@@ -98,7 +99,8 @@ class NetworkBadDaysIT {
             String senders = harness.answer(primary, "SELECT count(*) FROM pg_stat_replication");
             List<String> receivers = new ArrayList<>();
             for (DemoNode standby : harness.nodesBut(primary)) {
-                receivers.add(harness.answer(standby, "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'"));
+                receivers.add(harness.answer(
+                        standby, "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'"));
             }
             long healed = System.nanoTime();
             network.heal();
@@ -127,10 +129,14 @@ class NetworkBadDaysIT {
     /** Waits until another node has left recovery, and checks that the old primary commits nothing at that moment. */
     private static DemoNode awaitTheOnlyPrimary(ClusterHarness harness, DemoNode old) throws Exception {
         List<DemoNode> promoted = new ArrayList<>();
-        harness.await("a promotion", () -> promoted.addAll(harness.nodesBut(old).stream()
-                .filter(node -> harness.isInRecovery(node).equals(Optional.of(false)))
-                .toList()));
-        assertThat(harness.query(old, LOCAL_COMMIT)).as("a commit on the old primary").isEmpty();
+        harness.await(
+                "a promotion",
+                () -> promoted.addAll(harness.nodesBut(old).stream()
+                        .filter(node -> harness.isInRecovery(node).equals(Optional.of(false)))
+                        .toList()));
+        assertThat(harness.query(old, LOCAL_COMMIT))
+                .as("a commit on the old primary")
+                .isEmpty();
         assertThat(promoted).hasSize(1);
         return promoted.get(0);
     }
@@ -141,20 +147,30 @@ class NetworkBadDaysIT {
         for (DemoNode node : harness.nodes()) {
             harness.edit(node, config -> {
                 ClusterHarness.section(config, "postgresql")
-                        .put("pg_hba", List.of("host all all samenet scram-sha-256", "host replication all samenet scram-sha-256"));
+                        .put(
+                                "pg_hba",
+                                List.of(
+                                        "host all all samenet scram-sha-256",
+                                        "host replication all samenet scram-sha-256"));
                 return config;
             });
         }
         if (dcs == Dcs.ETCD) {
             startEtcd(harness.nodes());
-            harness.withStore("etcd3", Map.of("hosts", harness.nodes().stream().map(node -> node.at(2379)).toList()));
+            harness.withStore(
+                    "etcd3",
+                    Map.of(
+                            "hosts",
+                            harness.nodes().stream().map(node -> node.at(2379)).toList()));
         }
         harness.started().startWriters();
         return harness;
     }
 
     private void startEtcd(List<DemoNode> nodes) throws Exception {
-        String members = nodes.stream().map(node -> node.name() + "=http://" + node.at(2380)).collect(joining(","));
+        String members = nodes.stream()
+                .map(node -> node.name() + "=http://" + node.at(2380))
+                .collect(joining(","));
         for (DemoNode node : nodes) {
             List<String> command = new ArrayList<>(node.host().prefix());
             command.addAll(List.of(
