@@ -7,7 +7,7 @@ import java.time.Duration;
  *
  * <p>With t0 the moment before the renewal was sent and T the {@code safeTtl}, D = t0 + T is the first moment at which a rival
  * may hold the leader key. The agent stops PostgreSQL by itself at D - B, the guard kills at D - G, and by D no process of
- * that PostgreSQL lives.
+ * that PostgreSQL can commit.
  *
  * @param safeTtl T: the ttl granted less the store's slack
  * @param stopMargin B

@@ -21,7 +21,7 @@ public interface Deadman {
 
     /**
      * Sets the deadline D and the margin G. True once the guard has acknowledged it: from then on no process of this
-     * PostgreSQL outlives D. The latest call counts, also with an earlier deadline (a shorter lease).
+     * PostgreSQL can commit after D. The latest call counts, also with an earlier deadline (a shorter lease).
      */
     boolean arm(long deadlineNanos, Duration killMargin, Duration timeout);
 

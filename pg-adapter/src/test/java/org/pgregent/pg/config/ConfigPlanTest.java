@@ -137,7 +137,7 @@ class ConfigPlanTest {
     void aStandbyRefusesToSendItsPasswordInClearOnlyByTheClustersRules() {
         List<String> hashed = List.of("host all all all scram-sha-256");
         List<String> clear = List.of("host all all all scram-sha-256", "host replication all all password");
-        assertThat(conninfo(config, hashed, Map.of(), 16)).endsWith(" require_auth=!password");
+        assertThat(conninfo(config, hashed, Map.of(), 16)).contains(" require_auth=!password ");
         assertThat(conninfo(config, hashed, Map.of(), 15)).doesNotContain("require_auth");
         assertThat(conninfo(config, clear, Map.of(), 16)).doesNotContain("require_auth");
         assertThat(conninfo(config, List.of(), Map.of(), 16)).doesNotContain("require_auth");
