@@ -115,6 +115,31 @@ class NetworkBadDaysIT {
         }
     }
 
+    @Test
+    void thePrimaryCannotReachItsSynchronousStandby() throws Exception {
+        try (ClusterHarness harness = start("standby-cut", Dcs.ETCD)) {
+            DemoNode standby = awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode primary = awaitWrites(harness);
+
+            // The DCS members still reach each other, so the standby keeps its member key.
+            network.drop(standby, primary, "tcp dport " + primary.postgresPort());
+            network.drop(primary, standby, "tcp sport " + primary.postgresPort());
+            long cut = System.nanoTime();
+
+            assertThat(awaitWrites(harness)).isEqualTo(primary);
+            long longest = harness.writer(primary).acks().stream()
+                    .filter(ack -> ack.nanos() - cut > 0)
+                    .mapToLong(ack -> ack.nanos() - ack.sent())
+                    .max()
+                    .orElseThrow();
+            System.out.printf("MEASURED synchronous standby cut off: a commit waited %.1f s%n", longest / 1e9);
+            assertThat(harness.answer(primary, SyncSteps.NAMES)).doesNotContain(standby.name());
+            network.heal();
+            harness.awaitWhole();
+            assertNoRowIsLost(harness);
+        }
+    }
+
     private void isolate(ClusterHarness harness, DemoNode node, Loss loss) throws Exception {
         for (DemoNode other : harness.nodesBut(node)) {
             if (loss != Loss.OUTGOING) {
