@@ -5,6 +5,8 @@ import io.etcd.jetcd.Client;
 import io.etcd.jetcd.ClientBuilder;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
@@ -17,7 +19,7 @@ final class Connection {
     /** A server that is stopped or gone without a word is noticed by this, if no call notices it before. */
     private static final Duration PING = Duration.ofSeconds(10);
 
-    private static final Duration PONG = Duration.ofSeconds(5);
+    private static final Duration SHORTEST_PONG = Duration.ofSeconds(5);
 
     private final Endpoint server;
     private final String tlsState;
@@ -32,8 +34,9 @@ final class Connection {
         this.client = client;
     }
 
-    /** Connects only when it is used. */
-    static Connection open(Endpoint server, Tls tls, Optional<EtcdSettings.Login> login) throws DcsRefusedException {
+    /** Connects only when it is used. A longer {@code ttl} allows for a slower server, so its pings may take longer too. */
+    static Connection open(Endpoint server, Tls tls, Optional<EtcdSettings.Login> login, Duration ttl)
+            throws DcsRefusedException {
         ClientBuilder builder = Client.builder()
                 .target("dns:///" + server.authority())
                 .loadBalancerPolicy("pick_first")
@@ -42,7 +45,7 @@ final class Connection {
                 .retryMaxAttempts(0)
                 .maxInboundMessageSize(Integer.MAX_VALUE)
                 .keepaliveTime(PING)
-                .keepaliveTimeout(PONG)
+                .keepaliveTimeout(Collections.max(List.of(SHORTEST_PONG, ttl.dividedBy(6))))
                 .executorService(new DirectExecutor())
                 .interceptor(Attempt.INTERCEPTOR);
         // Taken before the files are read: written in between, they are read once too often, not once too few.

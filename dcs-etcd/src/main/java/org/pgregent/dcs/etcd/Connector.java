@@ -1,5 +1,6 @@
 package org.pgregent.dcs.etcd;
 
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -30,6 +31,7 @@ final class Connector {
 
     private final EtcdSettings settings;
     private final Endpoints endpoints;
+    private final Duration ttl;
     private final Map<Endpoint, Long> failedAtNanos = new HashMap<>();
     private final AtomicReference<@Nullable Endpoint> serving = new AtomicReference<>();
     private @Nullable Connection current;
@@ -40,7 +42,8 @@ final class Connector {
     private boolean closed;
     private volatile Runnable afterChange = () -> {};
 
-    Connector(EtcdSettings settings, Endpoints endpoints) {
+    Connector(EtcdSettings settings, Endpoints endpoints, Duration ttl) {
+        this.ttl = ttl;
         this.settings = settings;
         this.endpoints = endpoints;
         this.login = settings.login();
@@ -65,7 +68,7 @@ final class Connector {
             reloadTls();
             if (current == null) {
                 Endpoint server = wanted != null && all.contains(wanted) ? wanted : all.get(0);
-                current = Connection.open(server, settings.tls(), login);
+                current = Connection.open(server, settings.tls(), login, ttl);
                 LOG.debug("using etcd at {}", server);
             }
             connection = current;
@@ -126,7 +129,7 @@ final class Connector {
 
     private Endpoint next(Endpoint server) {
         try {
-            List<Endpoint> all = endpoints.all(DcsDeadline.in(java.time.Duration.ZERO));
+            List<Endpoint> all = endpoints.all(DcsDeadline.in(Duration.ZERO));
             return all.get((all.indexOf(server) + 1) % all.size());
         } catch (DcsException unknown) {
             return server;
@@ -157,7 +160,7 @@ final class Connector {
             return;
         }
         try {
-            Connection next = Connection.open(current.server(), settings.tls(), login);
+            Connection next = Connection.open(current.server(), settings.tls(), login, ttl);
             LOG.info("{}: the TLS files have changed, connecting anew", settings.section());
             current.retire();
             current = next;

@@ -42,7 +42,7 @@ final class EtcdDcs implements Dcs {
         this.background = Executors.newCachedThreadPool(daemons("etcd-background"));
         HttpPages pages = new HttpPages(settings.tls(), background);
         Endpoints endpoints = new Endpoints(settings, dns, pages, background);
-        this.connector = new Connector(settings, endpoints);
+        this.connector = new Connector(settings, endpoints, ttl);
         this.calls = new Calls(settings, endpoints, connector, pages);
         this.writer = new KeyWriter(calls);
         this.leases = new Leases(calls);

@@ -8,8 +8,11 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /** A proxy on loopback that a test can break. It passes all data to one port. A fault applies to open and to new connections. */
@@ -110,7 +113,7 @@ public final class TcpProxy implements AutoCloseable {
         silent.addAll(links);
     }
 
-    /** Delays all data by this time. */
+    /** Delays all data by this time in each direction. */
     public void delay(Duration by) {
         synchronized (gate) {
             delay = by;
@@ -145,7 +148,7 @@ public final class TcpProxy implements AutoCloseable {
 
     private void connect(Link link) {
         try {
-            waitAtGate();
+            waitAtGate(System.nanoTime());
             link.client().setTcpNoDelay(true);
             link.server().setTcpNoDelay(true);
             link.server().connect(new InetSocketAddress(LOOPBACK, target));
@@ -160,24 +163,46 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
+    /** Reading continues while earlier data are delayed, so that delays do not add up. */
     private void pump(Link link, InputStream in, OutputStream out, Socket to) {
+        ExecutorService sender = Executors.newSingleThreadExecutor(work -> {
+            Thread thread = new Thread(work, "proxy-send-" + port);
+            thread.setDaemon(true);
+            return thread;
+        });
         byte[] buffer = new byte[16_384];
         try {
             for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
-                waitAtGate();
-                out.write(buffer, 0, silent.contains(link) ? 0 : n);
-                out.flush();
+                byte[] data = Arrays.copyOf(buffer, n);
+                sender.execute(delayed(link, () -> out.write(data, 0, silent.contains(link) ? 0 : data.length)));
             }
-            waitAtGate();
-            to.shutdownOutput();
+            sender.execute(delayed(link, to::shutdownOutput));
         } catch (IOException oneSideIsGone) {
-            end(link);
+            sender.execute(() -> end(link));
+        } finally {
+            sender.shutdown();
         }
     }
 
-    private void waitAtGate() throws IOException {
+    private interface Delivery {
+        void run() throws IOException;
+    }
+
+    private Runnable delayed(Link link, Delivery delivery) {
+        long arrived = System.nanoTime();
+        return () -> {
+            try {
+                waitAtGate(arrived);
+                delivery.run();
+            } catch (IOException oneSideIsGone) {
+                end(link);
+            }
+        };
+    }
+
+    private void waitAtGate(long arrived) throws IOException {
         synchronized (gate) {
-            long until = System.nanoTime() + delay.toNanos();
+            long until = arrived + delay.toNanos();
             try {
                 while (!closed && (holding || System.nanoTime() < until)) {
                     if (holding) {

@@ -2,6 +2,7 @@ package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.OptionalLong;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -21,6 +22,7 @@ final class Heartbeat {
 
     private final Session session;
     private final Duration interval;
+    private final Duration forward;
     private final Duration answerLimit;
     private final Touches touches;
     private final ScheduledExecutorService thread;
@@ -32,6 +34,7 @@ final class Heartbeat {
     Heartbeat(Session session, ZooKeeperSettings settings) {
         this.session = session;
         this.interval = Touches.interval(settings.tick());
+        this.forward = Touches.forward(settings.tick());
         this.answerLimit = settings.answerLimit(session.ttl());
         this.touches = new Touches(settings.tick());
         this.thread = Executors.newSingleThreadScheduledExecutor(task -> {
@@ -67,11 +70,20 @@ final class Heartbeat {
         unanswered = false;
     }
 
-    /** Waits until a write would prove what {@link Touches} says; false at the deadline or without a connection. */
+    /**
+     * Waits until a write would prove what {@link Touches} says; false at the deadline or without a connection. A slow server makes no
+     * unbroken chain of reads. Then one read that was sent during this call is enough, once it has had time to reach the leader.
+     */
     boolean awaitProvable(DcsDeadline deadline) throws DcsException {
+        long began = System.nanoTime();
+        OptionalLong forwardedAt = OptionalLong.empty();
         while (!deadline.isOver() && session.isConnected()) {
-            long left = touches.untilProofNanos(System.nanoTime());
-            if (left <= 0) {
+            if (forwardedAt.isEmpty() && touches.answeredSince(began)) {
+                forwardedAt = OptionalLong.of(System.nanoTime() + forward.toNanos());
+            }
+            long now = System.nanoTime();
+            long left = touches.untilProofNanos(now);
+            if (left <= 0 || forwardedAt.isPresent() && now - forwardedAt.getAsLong() >= 0) {
                 return true;
             }
             deadline.sleep(Math.min(left, interval.toNanos()), "ZooKeeper");

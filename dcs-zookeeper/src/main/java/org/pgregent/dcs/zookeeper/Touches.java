@@ -38,7 +38,7 @@ final class Touches {
     }
 
     /** Half a tick to the leader's next ping, and some for whatever is slow. */
-    private static Duration forward(Duration tick) {
+    static Duration forward(Duration tick) {
         return tick.dividedBy(2).plus(tick.compareTo(LATE_MAX) < 0 ? tick : LATE_MAX);
     }
 
@@ -64,6 +64,11 @@ final class Touches {
         } else if (sentNanos - latestSentNanos > 0) {
             latestSentNanos = sentNanos;
         }
+    }
+
+    /** Whether a read that was sent at or after this moment has been answered over the present connection. */
+    synchronized boolean answeredSince(long nanos) {
+        return !broken && latestSentNanos - nanos >= 0;
     }
 
     /** How long until a write would be a proof if the reads go on: zero or less if it is one now. */

@@ -165,6 +165,19 @@ class ExternalZooKeeperIT {
         }
     }
 
+    @Test
+    void aLeaseIsRenewedIfTheServerNeedsLongerThanATickToAnswer() throws Exception {
+        plain();
+        try (TcpProxy network = new TcpProxy(servers.clientPort(1));
+                Dcs holder = connect("127.0.0.1:" + network.port(), Map.of())) {
+            Lease lease = holder.grant(TTL, CALL);
+            network.delay(Duration.ofMillis(600));
+            for (int i = 0; i < 3; i++) {
+                assertThat(holder.renew(lease, CALL)).isTrue();
+            }
+        }
+    }
+
     /** If the connection is lost for less than the ttl, the lease is kept. If the session has ended, the lease is lost. */
     @Test
     void aSuspendedSessionGoesOnAndALostOneIsLost() throws Exception {

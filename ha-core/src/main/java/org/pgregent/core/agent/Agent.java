@@ -35,8 +35,8 @@ import org.slf4j.event.Level;
 /**
  * The loop: a lease in hand is kept, the world is read, one action is decided and done, this member is published.
  *
- * <p>{@link #step} is called by one thread only, again after the time it returned or as soon as the ports' waker ran. It blocks
- * no longer than one retry_timeout, but for a word with the guard. {@link #requestShutdown}, {@link #orders} and
+ * <p>{@link #step} is called by one thread only, again after the time it returned or as soon as the ports' waker ran. {@link Budget}
+ * limits how long it blocks. {@link #requestShutdown}, {@link #orders} and
  * {@link #statusBoard} may be used from any thread.
  */
 public final class Agent implements AutoCloseable {
@@ -66,6 +66,7 @@ public final class Agent implements AutoCloseable {
     private final NodeReader nodeReader;
     private final MemberWriter memberWriter;
     private final LeaseKeeper lease;
+    private final Budget budget;
     private final TaskRunner tasks;
     private final GuardKeeper guard;
     private final Effects effects;
@@ -82,6 +83,12 @@ public final class Agent implements AutoCloseable {
     private boolean lastSeenWritable;
     private Duration retryPause = RETRY_FIRST;
 
+    /**
+     * The view on which the members were asked, while the DCS is slow. Their answers are judged on this view, because they would be too old
+     * after another read.
+     */
+    private Optional<ClusterView> askedOn = Optional.empty();
+
     public Agent(LocalNode local, Ports ports) {
         this(local, ports, RuleBook.RULES, LastMomentCheck::rightAndGuard);
     }
@@ -94,6 +101,8 @@ public final class Agent implements AutoCloseable {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         this.clusterReader = new ClusterReader(ports.dcs(), layout, ports.clock());
         this.lease = new LeaseKeeper(ports.dcs(), ports.clock());
+        this.budget =
+                new Budget(ports.clock(), () -> holdsTheKey() ? lease.view().writeRight() : WriteRight.NONE);
         this.tasks = new TaskRunner(ports.tasks(), ports.clock(), ports.waker());
         PeerKeeper peers = new PeerKeeper(ports.peers(), ports.clock(), ports.waker());
         this.memberWriter = new MemberWriter(
@@ -168,19 +177,11 @@ public final class Agent implements AutoCloseable {
 
     /** One pass. What the world does wrong is in the views, not thrown. */
     public Duration step() {
-        Budget budget = Budget.of(
-                ports.clock(), failsafe.timeForPass(settings.retryTimeout()).orElseGet(this::timeForThisPass));
-        boolean leading = memory.leader().lease().isPresent()
-                && memory.leader().lease().equals(lease.view().id());
-        boolean renewed = memory.leader().letsLeaseEnd()
-                ? lease.letEnd(budget.next())
-                : lease.renewIfDue(settings, leading || lastSeenWritable, budget.next());
-        if (renewed && leading && guard.isArmed()) {
-            guard.arm();
-        }
-        ClusterView cluster = clusterReader.read(budget.next());
+        budget.begin(settings, failsafe.timeForPass(settings.ttl()).orElseGet(this::timeForThisPass));
+        ClusterView cluster = askedOn.orElseGet(this::renewAndRead);
         readSettings(cluster);
-        NodeView node = nodeReader.read(failsafe.timeForPostgres(budget.next()), effects.claim(), shutdownRequested);
+        NodeView node =
+                nodeReader.read(failsafe.timeForPostgres(budget.forPostgres()), effects.claim(), shutdownRequested);
         lastSeenWritable = node.mayBeWritable();
         tellUsers(cluster, node);
         Now now = new Now(
@@ -202,13 +203,42 @@ public final class Agent implements AutoCloseable {
         stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
         memory = decision.memory();
         boolean done = effects.run(decision.action(), new Effects.Context(cluster, settings, config, budget));
-        publish(cluster, node, decision, done, budget);
+        boolean asks = decision.action() instanceof Action.AskPeers && askedOn.isEmpty() && budget.isSlow();
+        boolean awaitsAnswers = decision.action() instanceof Action.Wait
+                && askedOn.isPresent()
+                && node.peers().pending();
+        askedOn = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
+        if (askedOn.isEmpty()) {
+            publish(cluster, node, decision, done);
+        }
         note.keep(cluster, node);
         if (effects.ending().isPresent()) {
             end();
         }
         Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
-        return failsafe.sleep(untilTheStop(sleep, decision, now));
+        return budget.end(failsafe.sleep(untilTheStop(sleep, decision, now)));
+    }
+
+    private ClusterView renewAndRead() {
+        boolean leading = holdsTheKey();
+        boolean renewed = memory.leader().letsLeaseEnd()
+                ? lease.letEnd(budget.forRenewal())
+                : lease.renewIfDue(
+                        settings, leading || lastSeenWritable, budget.isRenewalUrgent(), budget.forRenewal());
+        if (renewed && leading && guard.isArmed()) {
+            guard.arm();
+        }
+        if (renewed && leading && budget.isSlow()) {
+// The limit of this pass came from the previous renewal, and could leave no time for the read.
+budget.begin(settings, lease.left());
+}
+return clusterReader.read(budget.next());
+    }
+
+    /** Whether the leader key was attached to the present lease when the DCS last answered. */
+    private boolean holdsTheKey() {
+        return memory.leader().lease().isPresent()
+                && memory.leader().lease().equals(lease.view().id());
     }
 
     /** Shortens the sleep by the time this pass took after its decision, so that a primary wakes in time to stop. */
@@ -228,7 +258,7 @@ public final class Agent implements AutoCloseable {
     }
 
     /**
-     * No pass begins a call after retry_timeout, and none lasts longer than until a primary must begin to stop. When that time has come, a pass
+     * No pass lasts longer than a ttl, or than until a primary must begin to stop. When that time has come, a pass
      * of a node that may be writable waits for no call: two calls to a silent store would use up the whole stop margin.
      */
     private Duration timeForThisPass() {
@@ -241,7 +271,7 @@ public final class Agent implements AutoCloseable {
             left = adopted.exists() ? adopted.leftAt(now) : settings.retryTimeout();
         } else if (!leads || (left.isZero() && !lastSeenWritable)) {
             // If the guard is not disarmed before its deadline, a hardware watchdog resets the machine.
-            return guard.isAboutToEnd(now, SafeTimes.of(settings.ttl())) ? LEAST_PASS : settings.retryTimeout();
+            return guard.isAboutToEnd(now, SafeTimes.of(settings.ttl())) ? LEAST_PASS : settings.ttl();
         }
         // With a lease of 2 s the guard acts 250 ms after the stop is due, and the pass must have ended by then.
         Duration least = lease.view()
@@ -249,8 +279,7 @@ public final class Agent implements AutoCloseable {
                 .map(times -> times.killMargin().multipliedBy(4).dividedBy(5))
                 .filter(room -> room.compareTo(LEAST_PASS) < 0)
                 .orElse(LEAST_PASS);
-        Duration hurried = left.compareTo(least) > 0 ? left : least;
-        return hurried.compareTo(settings.retryTimeout()) < 0 ? hurried : settings.retryTimeout();
+        return left.compareTo(least) > 0 ? left : least;
     }
 
     private static Settings settingsOf(DynamicConfig config, LocalNode local) {
@@ -303,10 +332,10 @@ public final class Agent implements AutoCloseable {
                 || node.runningTask().map(task -> task.kind().makesWritable()).orElse(false);
     }
 
-    private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done, Budget budget) {
+    private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done) {
         boolean unchanged =
                 decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
-        NodeView node = unchanged ? before : nodeReader.read(budget.next(), effects.claim(), shutdownRequested);
+        NodeView node = unchanged ? before : nodeReader.read(budget.forPostgres(), effects.claim(), shutdownRequested);
         boolean noSync = decision.memory().standby().isUnfit();
         memberWriter.publish(
                 cluster,
@@ -350,8 +379,7 @@ public final class Agent implements AutoCloseable {
         }
         effects.run(
                 new Action.End(1, "no decision could be made: " + broken),
-                new Effects.Context(
-                        ClusterView.UNKNOWN, settings, config, Budget.of(ports.clock(), Duration.ofSeconds(1))));
+                new Effects.Context(ClusterView.UNKNOWN, settings, config, budget));
         end();
         return Duration.ZERO;
     }

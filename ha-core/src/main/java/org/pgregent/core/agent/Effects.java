@@ -153,7 +153,7 @@ final class Effects {
         } else if (action instanceof Action.AskPeers ask) {
             return askPeers(ask, c);
         } else if (action instanceof Action.AskFailsafe ask) {
-            failsafe.ask(ask);
+            failsafe.ask(ask, c.settings().memberTimeout());
             return true;
         } else if (action instanceof Action.WriteFailsafe write) {
             return writeAsLeader(layout.failsafe(), layout.renderFailsafe(write.map()), write.seenVersion(), c);
@@ -195,7 +195,7 @@ final class Effects {
     }
 
     private boolean keepLeadership(Action.KeepLeadership keep, Context c) throws DcsException {
-        if (!lease.renewedInThisPass() && !lease.renew(c.settings(), c.budget().next())) {
+        if (!lease.renewedInThisPass() && !lease.renew(c.settings(), c.budget().forRenewal())) {
             LOG.warn(
                     "the lease could not be renewed: {}", lease.view().trouble().orElse("it is gone"));
             if (keep.armGuard() && !guard.isArmed()) {
@@ -377,10 +377,12 @@ final class Effects {
     }
 
     private boolean askPeers(Action.AskPeers ask, Context c) {
-        peers.ask(ask.names().stream()
-                .flatMap(name -> c.cluster().member(name).stream())
-                .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
-                .toList());
+        peers.ask(
+                ask.names().stream()
+                        .flatMap(name -> c.cluster().member(name).stream())
+                        .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
+                        .toList(),
+                c.settings().memberTimeout());
         return true;
     }
 

@@ -15,7 +15,9 @@ import org.pgregent.core.port.Failsafe;
 /** Runs a primary's failsafe rounds beside the loop, and keeps its passes short enough for them. Used by the agent's thread. */
 final class FailsafeKeeper {
 
-    private static final Duration ASK_TIMEOUT = Duration.ofSeconds(2);
+    /** A member writes its acceptance to disk before it answers. */
+    private static final Duration SHORTEST_TIMEOUT = Duration.ofSeconds(2);
+
     private static final Duration LEAST = Duration.ofMillis(20);
     private static final Duration LOOK = Duration.ofSeconds(1);
 
@@ -56,10 +58,11 @@ final class FailsafeKeeper {
         return memory.right();
     }
 
-    void ask(Action.AskFailsafe ask) {
+    void ask(Action.AskFailsafe ask, Duration memberTimeout) {
+        Duration timeout = memberTimeout.compareTo(SHORTEST_TIMEOUT) > 0 ? memberTimeout : SHORTEST_TIMEOUT;
         LocalNode me = local.get();
         Failsafe.Call call = new Failsafe.Call(me.name(), me.connUrl(), me.apiUrl(), ask.slots());
-        port.ask(ask.members(), call, ASK_TIMEOUT, accepted -> {
+        port.ask(ask.members(), call, timeout, accepted -> {
             FailsafeView.Round round = new FailsafeView.Round(ask.beganNanos(), accepted);
             // A round of a former outage may end after a later one.
             ended.updateAndGet(other -> other != null && other.beganNanos() - round.beganNanos() > 0 ? other : round);
@@ -71,12 +74,12 @@ final class FailsafeKeeper {
      * Half of the time until PostgreSQL must stop, so that a round fits in after a pass that waited for the store in vain. The pass that
      * counts a round does not call a store that was just away. Empty unless this primary can use failsafe mode.
      */
-    Optional<Duration> timeForPass(Duration retryTimeout) {
+    Optional<Duration> timeForPass(Duration most) {
         FailsafeView.Round round = ended.get();
         boolean toCount = round != null
                 && memory.isIn(FailsafeMemory.Phase.ASKING)
                 && memory.outage().orElseThrow().askedNanos() == round.beganNanos();
-        return toCount && storeAway ? Optional.of(Duration.ZERO) : share(2, retryTimeout);
+        return toCount && storeAway ? Optional.of(Duration.ZERO) : share(2, most);
     }
 
     /** Only a primary that answers begins a round, so PostgreSQL is asked even if the store has used up the pass. */

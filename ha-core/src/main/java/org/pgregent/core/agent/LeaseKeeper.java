@@ -79,8 +79,9 @@ final class LeaseKeeper {
      *
      * @param keep a leader, or a node that may be writable, keeps its lease even when another ttl is wanted by
      *     now: giving it up would cost it the key. It gets the new one when it leads no more.
+     * @param urgent renew even if the usual interval has not passed
      */
-    boolean renewIfDue(Settings settings, boolean keep, Duration timeout) {
+    boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Duration timeout) {
         renewedInThisPass = false;
         if (lossUnseen) {
             lossUnseen = false;
@@ -96,7 +97,7 @@ final class LeaseKeeper {
         boolean due = view.renewedNanos()
                 .map(t0 -> clock.monotonicNanos() - t0 >= every.toNanos())
                 .orElse(true);
-        boolean renewed = due && renew(settings, timeout);
+        boolean renewed = (due || urgent) && renew(settings, timeout);
         lossUnseen = false;
         return renewed;
     }

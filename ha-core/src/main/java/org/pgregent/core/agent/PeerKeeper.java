@@ -11,14 +11,15 @@ import org.pgregent.core.port.Peers;
 /** Asks the members beside the loop and keeps what they answered. */
 final class PeerKeeper {
 
-    /** Half of what an answer may be old, so that the slowest leaves time to decide on all. */
-    static final Duration ASK_TIMEOUT = PeerAnswers.MAX_AGE.dividedBy(2);
+    /** After the slowest member has answered, at least this much time remains to decide on all answers. */
+    private static final Duration TO_DECIDE = PeerAnswers.MAX_AGE.dividedBy(2);
 
     private final Peers peers;
     private final Clock clock;
     private final Runnable waker;
     private PeerAnswers answers = PeerAnswers.NONE;
     private long round;
+    private Duration timeout = Duration.ZERO;
 
     PeerKeeper(Peers peers, Clock clock, Runnable waker) {
         this.peers = peers;
@@ -28,19 +29,19 @@ final class PeerKeeper {
 
     synchronized PeerAnswers view() {
         boolean given = answers.askedNanos()
-                .map(t -> clock.monotonicNanos() - t
-                        > PeerAnswers.MAX_AGE.multipliedBy(2).toNanos())
+                .map(t -> clock.monotonicNanos() - t > timeout.multipliedBy(4).toNanos())
                 .orElse(false);
         return answers.pending() && given ? new PeerAnswers(answers.askedNanos(), false, List.of()) : answers;
     }
 
-    void ask(List<Peers.Peer> whom) {
+    void ask(List<Peers.Peer> whom, Duration within) {
         long mine;
         synchronized (this) {
             mine = ++round;
+            timeout = within;
             answers = new PeerAnswers(Optional.of(clock.monotonicNanos()), true, List.of());
         }
-        peers.ask(whom, ASK_TIMEOUT, got -> answered(mine, got));
+        peers.ask(whom, within, got -> answered(mine, got));
     }
 
     private void answered(long asked, List<PeerAnswer> got) {
@@ -48,7 +49,10 @@ final class PeerKeeper {
             if (asked != round) {
                 return;
             }
-            answers = new PeerAnswers(answers.askedNanos(), false, got);
+            // Time beyond the timeout does not count: this process was frozen then, and the answers may be old.
+            long took = Math.min(clock.monotonicNanos() - answers.askedNanos().orElseThrow(), timeout.toNanos());
+            Duration maxAge = TO_DECIDE.plusNanos(Math.max(took, TO_DECIDE.toNanos()));
+            answers = new PeerAnswers(answers.askedNanos(), false, got, maxAge);
         }
         waker.run();
     }

@@ -1,5 +1,6 @@
 package org.pgregent.core.agent;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -11,6 +12,7 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.NumberKey;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.WriteRight;
 import org.slf4j.Logger;
@@ -85,6 +87,12 @@ public final class StatusBoard {
     /** Empty before the first pass. */
     public Optional<Pass> last() {
         return last;
+    }
+
+    /** The time limit for DCS calls outside the HA cycle: {@code retry_timeout} as of the last cycle, or its default before the first. */
+    public Duration retryTimeout() {
+        return last.map(pass -> pass.settings().retryTimeout())
+                .orElse(Duration.ofSeconds(NumberKey.RETRY_TIMEOUT.fallback()));
     }
 
     /** The last 100, oldest first. */

@@ -403,7 +403,12 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
 
-        boolean kept = action instanceof Action.KeepLeadership;
+        // Asking the members is only the first half of another rule's turn, and their answers do not outlast a slow
+        // renewal.
+        boolean asking = action instanceof Action.AskPeers
+                || action instanceof Action.Wait && node.peers().pending();
+        boolean kept = action instanceof Action.KeepLeadership
+                || asking && next.leader().keptLast();
         Memory last = next.leader().keptLast() == kept
                 ? next
                 : next.with(next.leader().keptLast(kept));

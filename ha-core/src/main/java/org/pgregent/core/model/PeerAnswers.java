@@ -11,10 +11,11 @@ import java.util.Optional;
  *
  * @param askedNanos when the asking began, on the monotonic clock; empty if never
  * @param pending an asking is under way
+ * @param maxAge for how long the answers are valid, counted from {@code askedNanos}
  */
-public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerAnswer> answers) {
+public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerAnswer> answers, Duration maxAge) {
 
-    /** Older than this, an answer does not count. */
+    /** The usual {@code maxAge}. It is longer only by the time that a slow member needed. */
     public static final Duration MAX_AGE = Duration.ofSeconds(2);
 
     public static final PeerAnswers NONE = new PeerAnswers(Optional.empty(), false, List.of());
@@ -24,12 +25,16 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
         answers = List.copyOf(answers);
     }
 
-    /** Asked after the given moment and not older than {@link #MAX_AGE}. */
+    public PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerAnswer> answers) {
+        this(askedNanos, pending, answers, MAX_AGE);
+    }
+
+    /** Asked after the given moment and not older than {@code maxAge}. */
     public boolean countFor(long askedAfterNanos, Now now) {
         return !pending
                 && askedNanos.isPresent()
                 && askedNanos.get() - askedAfterNanos >= 0
-                && now.since(askedNanos.get()).compareTo(MAX_AGE) <= 0;
+                && now.since(askedNanos.get()).compareTo(maxAge) <= 0;
     }
 
     /**

@@ -62,6 +62,11 @@ public record Settings(
         warnings = List.copyOf(warnings);
     }
 
+    /** How long to wait for another member's REST API: a fifth of retry_timeout, which is 2 s by default, and at least 1 s. */
+    public Duration memberTimeout() {
+        return Duration.ofMillis(Math.max(1000, retryTimeout.toMillis() / 5));
+    }
+
     /** PostgreSQL's settings in this cluster. After synchronous_mode is switched off, commits wait until the key sync is deleted. */
     public PostgresSettings postgresIn(ClusterView cluster) {
         Optional<SyncView> key = cluster.activeSync();

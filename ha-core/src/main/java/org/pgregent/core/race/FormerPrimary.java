@@ -1,6 +1,7 @@
 package org.pgregent.core.race;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -133,8 +134,10 @@ public final class FormerPrimary {
      * the pause ends. Only n1 itself can tell that it still writes.
      */
     static Optional<String> mayReturnAfterAnOutage(Situation s) {
-        // By then every agent that lives has looked at the store again.
-        Duration enough = s.settings().loopWait().plusSeconds(2);
+        // By then every agent that lives has woken up, or has given up a call that hung, and has read the DCS again.
+        Duration enough = Collections.max(
+                        List.of(s.settings().loopWait(), s.settings().retryTimeout()))
+                .plusSeconds(2);
         boolean justBack = s.memory()
                 .store()
                 .backNanos()

@@ -27,11 +27,12 @@ final class SyncStandby {
             return Optional.empty();
         }
         if (memory.goal().isEmpty()) {
-            boolean justAsked = s.node()
-                    .peers()
-                    .askedNanos()
-                    .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
-                    .isPresent();
+            boolean justAsked = s.node().peers().pending()
+                    || s.node()
+                            .peers()
+                            .askedNanos()
+                            .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
+                            .isPresent();
             return justAsked
                     ? Optional.empty()
                     : s.then(

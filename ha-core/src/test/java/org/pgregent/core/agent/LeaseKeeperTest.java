@@ -54,7 +54,7 @@ class LeaseKeeperTest {
     }
 
     private boolean pass() {
-        return keeper.renewIfDue(settings, false, Duration.ofSeconds(3));
+        return keeper.renewIfDue(settings, false, false, Duration.ofSeconds(3));
     }
 
     private void after(int seconds) {
@@ -118,10 +118,10 @@ class LeaseKeeperTest {
         pass();
         Optional<String> first = keeper.view().id();
 
-        keeper.renewIfDue(settings(60), true, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
         assertThat(keeper.view().id()).isEqualTo(first);
 
-        keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(first);
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(59));
     }
@@ -131,12 +131,12 @@ class LeaseKeeperTest {
         pass();
         Optional<String> first = keeper.view().id();
         revocationsGetLost = true;
-        assertThat(keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isFalse();
         assertThat(keeper.view().isHeld()).isFalse();
 
         revocationsGetLost = false;
-        assertThat(keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(first);
     }
@@ -147,14 +147,14 @@ class LeaseKeeperTest {
         Lease old = store.grant(Duration.ofSeconds(30));
         former = Optional.of(old);
 
-        keeper.renewIfDue(settings(60), true, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
         assertThat(keeper.view().id()).contains(old.id());
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
 
-        keeper.renewIfDue(settings(60), true, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
         assertThat(keeper.view().id()).contains(old.id());
 
-        keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(59));
     }
 
@@ -168,11 +168,13 @@ class LeaseKeeperTest {
         former = Optional.of(old);
         renewalsGetLost = true;
 
-        assertThat(keeper.renewIfDue(settings(60), true, Duration.ofSeconds(3))).isFalse();
+        assertThat(keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3)))
+                .isFalse();
         assertThat(keeper.view().isHeld()).isFalse();
 
         renewalsGetLost = false;
-        assertThat(keeper.renewIfDue(settings(60), true, Duration.ofSeconds(3))).isTrue();
+        assertThat(keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3)))
+                .isTrue();
         assertThat(keeper.view().id()).contains(old.id());
     }
 
@@ -197,18 +199,18 @@ class LeaseKeeperTest {
         pass();
         longestTtl = Duration.ofSeconds(40);
 
-        keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().trouble()).contains("no longer than PT40S");
-        assertThat(keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isTrue();
         Optional<String> taken = keeper.view().id();
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
         after(10);
-        assertThat(keeper.renewIfDue(settings(60), false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().id()).isEqualTo(taken);
 
-        keeper.renewIfDue(settings(35), false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(35), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(34));
     }
 

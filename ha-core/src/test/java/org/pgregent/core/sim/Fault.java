@@ -55,6 +55,8 @@ enum Fault {
     POWER_FAILURE,
     /** Agent, PostgreSQL and guard are frozen for less than half of the guard's kill margin. */
     MACHINE_STALL,
+    /** For minutes, the DCS answers every request late, but a renewal takes less than {@code retry_timeout}. */
+    SLOW_STORE,
     /** Agent, PostgreSQL and guard are frozen for long. No software on that machine can help, so no guarantee covers it. */
     MACHINE_FREEZE;
 

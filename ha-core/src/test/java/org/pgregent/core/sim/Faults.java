@@ -145,6 +145,10 @@ final class Faults {
             case CUT_FROM_STORE -> cut(victim.index(), cluster.network().store(), victim.name(), "the store", until);
             case CUT_BETWEEN_NODES -> cutNodes(victim, until);
             case SLOW_NETWORK -> slowNetwork(until);
+            case SLOW_STORE ->
+                slowStore(
+                        cluster.setup().slowestStore().toNanos() * (4 + chance.nextInt(7)) / 10,
+                        cluster.scheduler().now() + (60 + chance.nextInt(240)) * SECOND);
             case STORE_OUTAGE -> outage(until);
             case STORE_ELECTION -> election();
             case LATE_WRITES -> lateWrites(until);
@@ -328,6 +332,12 @@ final class Faults {
         cluster.trace().add("net", "FAULT slow");
         cluster.network().slow(until);
         networkChanges(until + 3 * SECOND);
+    }
+
+    void slowStore(long roundTrip, long until) {
+        cluster.trace().add("store", "FAULT answers after " + roundTrip / 1_000_000 + " ms");
+        cluster.network().slowStore(roundTrip, until);
+        cluster.liveness().storeIsSlow(roundTrip, until);
     }
 
     private void outage(long until) {

@@ -25,10 +25,15 @@ final class Liveness {
     /** How long a planned restart or switchover may leave the cluster without a primary. */
     private static final long PLANNED = 15 * SECOND;
 
+    /** An election and a promotion take up to ten HA cycles, each with a renewal, a read and a write. */
+    private static final int ROUND_TRIPS = 40;
+
     private final SimCluster cluster;
     private long disturbedAt;
     private long troubledUntil;
     private long primaryAt;
+    private long storeRoundTrip;
+    private long storeSlowUntil;
 
     Liveness(SimCluster cluster) {
         this.cluster = cluster;
@@ -55,7 +60,18 @@ final class Liveness {
     boolean isCalm() {
         return !cluster.store().isOut()
                 && !cluster.store().isElecting()
+                && cluster.network().storeDelay() == 0
                 && troubledUntil <= cluster.scheduler().now();
+    }
+
+    /** A slow DCS is no excuse, but each request of an election takes its time. */
+    void storeIsSlow(long roundTrip, long until) {
+        storeRoundTrip = Math.max(roundTrip, slowRoundTrip());
+        storeSlowUntil = Math.max(storeSlowUntil, until);
+    }
+
+    private long slowRoundTrip() {
+        return storeSlowUntil > Math.max(disturbedAt, primaryAt) ? storeRoundTrip : 0;
     }
 
     void check() {
@@ -74,7 +90,7 @@ final class Liveness {
         if (cluster.primary().isPresent()) {
             primaryAt = now;
         }
-        if (now - primaryAt <= PLANNED || now - disturbedAt <= allowed()) {
+        if (now - primaryAt <= PLANNED + ROUND_TRIPS * slowRoundTrip() || now - disturbedAt <= allowed()) {
             return;
         }
         if (cluster.promise().canElect(living) && living.stream().noneMatch(node -> node.says("cannot be honoured"))) {
@@ -146,6 +162,7 @@ final class Liveness {
         boolean ordered = cluster.store().text(SimCluster.BASE + "/failover").isPresent();
         return (cluster.faults().mistakes().wipedSince(2 * ttl + 60 * SECOND) ? 2 * ttl : ttl)
                 + (ordered ? ttl : 0)
+                + ROUND_TRIPS * slowRoundTrip()
                 + cluster.setup().raceBackoff().toNanos()
                 + 10 * SECOND;
     }

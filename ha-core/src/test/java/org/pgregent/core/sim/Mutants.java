@@ -120,6 +120,16 @@ final class Mutants {
     private static List<Mutant> lease() {
         return List.of(
                 Mutant.ports(
+                        "renewal-limited-to-3-s",
+                        Invariant.QUIET,
+                        "a renewal gets 3 s at most, whatever retry_timeout says",
+                        (node, p) -> Wrappers.with(p, new OtherDcs(p.dcs()) {
+                            @Override
+                            public boolean renew(Lease lease, Duration timeout) throws DcsException {
+                                return real.renew(lease, Duration.ofMillis(Math.min(3000, timeout.toMillis())));
+                            }
+                        })),
+                Mutant.ports(
                         "lease-counted-too-late",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "the lease is counted from the answer, not from before the request",

@@ -24,6 +24,8 @@ class OutageTest {
                 "",
                 "a stop returns late",
                 (node, ports) -> Wrappers.changing(ports, "stop", (real, args, call) -> {
+                    // A shutdown that waits for the archiver is another situation.
+                    node.postgres().archiverIsIdle = true;
                     Object result = call.call();
                     node.cluster().scheduler().current().sleep(2 * SECOND);
                     return result;

@@ -54,6 +54,7 @@ final class PgServer {
     long startedAt;
     long diskFullUntil;
     long slowUntil;
+    boolean archiverIsIdle;
     long slowPromoteUntil;
 
     long unreadableUntil;
@@ -384,7 +385,8 @@ final class PgServer {
         boolean archives = fast
                 && wasRunning
                 && role.equals(Optional.of(Role.PRIMARY))
-                && cluster.chance().nextInt(4) == 0;
+                && cluster.chance().nextInt(4) == 0
+                && !archiverIsIdle;
         later(took, archives ? this::archive : () -> ended(fast && wasRunning, "stopped"));
     }
 

@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Tags;
@@ -91,6 +92,7 @@ record Setup(
                     || fault == Fault.LEADER_KEY_DELETED
                     || fault == Fault.SCRIPTS
                     || OF_RECOVERY.contains(fault)
+                    || fault == Fault.SLOW_STORE
                     || DRAWN_LATE.contains(fault)) {
                 continue;
             }
@@ -133,6 +135,11 @@ record Setup(
             if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !orderly) {
                 faults.add(fault);
             }
+        }
+        if (new SplittableRandom(seed * 59 + 29).nextInt(quiet ? 2 : 8) == 0
+                && allowed.contains(Fault.SLOW_STORE)
+                && !orderly) {
+            faults.add(Fault.SLOW_STORE);
         }
         int drawn = chance.nextInt(4) == 0 ? 5 : 3;
         int count = nodes > 0 ? nodes : drawn;
@@ -231,9 +238,17 @@ record Setup(
         return HARMLESS.containsAll(faults);
     }
 
-    /** Whether no faults are injected. */
+    /** Whether no faults are injected, except for a slow DCS. No PostgreSQL may be stopped then. */
     boolean isQuiet() {
-        return faults.isEmpty();
+        return Set.of(Fault.SLOW_STORE).containsAll(faults);
+    }
+
+    /** The longest round trip to the DCS with which {@code docs/safety.md} promises elections. A renewal takes two. */
+    Duration slowestStore() {
+        Duration shortest = faults.contains(Fault.TTL_CHANGED) ? shortestTtl() : ttl;
+        SafeTimes times = SafeTimes.of(shortest.minus(slack));
+        long byLease = times.safeTtl().minus(times.stopMargin()).toMillis() / 8;
+        return Duration.ofMillis(Math.min(byLease, retryTimeout.toMillis() * 2 / 5));
     }
 
     boolean isSynchronous() {

@@ -115,7 +115,11 @@ final class SimDcs extends SimPort implements Dcs {
                     : what.endsWith("/sync")
                             ? cluster.faults().strikes().latenessOfSync(node)
                             : cluster.faults().lateness();
-            scheduler.after(network.latency() + late, () -> store.arrive(() -> answer(thread, reply, operation)));
+            // As in etcd and Consul, a renewal takes two round trips.
+            long out = network.storeDelay() / 2;
+            long back = what.equals("renew") ? 3 * out : out;
+            scheduler.after(
+                    network.latency() + late + out, () -> store.arrive(() -> answer(thread, reply, back, operation)));
         }
         while (!reply.done && scheduler.now() < deadline && !thread.isCancelled()) {
             thread.awaitUntil(deadline);
@@ -132,13 +136,13 @@ final class SimDcs extends SimPort implements Dcs {
         throw new DcsUnavailableException(what + ": no answer within " + timeout.toMillis() + " ms");
     }
 
-    private <T> void answer(SimThread thread, Reply<T> reply, Supplier<T> operation) {
+    private <T> void answer(SimThread thread, Reply<T> reply, long delay, Supplier<T> operation) {
         if (!store.listensTo(node.name(), connection)) {
             return;
         }
         T value = operation.get();
         if (network.open(network.store(), node.index())) {
-            scheduler.after(network.latency(), () -> {
+            scheduler.after(network.latency() + delay, () -> {
                 if (!reply.abandoned) {
                     reply.value = value;
                     reply.done = true;

@@ -10,6 +10,8 @@ final class SimNetwork {
     private final long[][] cutUntil;
     private final int store;
     private long slowUntil;
+    private long storeSlowUntil;
+    private long storeRoundTrip;
 
     SimNetwork(Scheduler scheduler, SplittableRandom chance, int nodes) {
         this.scheduler = scheduler;
@@ -30,7 +32,18 @@ final class SimNetwork {
         slowUntil = until;
     }
 
+    void slowStore(long roundTrip, long until) {
+        storeRoundTrip = roundTrip;
+        storeSlowUntil = until;
+    }
+
+    /** What a slow DCS adds to each round trip now. */
+    long storeDelay() {
+        return storeSlowUntil > scheduler.now() ? storeRoundTrip : 0;
+    }
+
     void heal() {
+        storeSlowUntil = 0;
         slowUntil = 0;
         for (long[] row : cutUntil) {
             java.util.Arrays.fill(row, 0);

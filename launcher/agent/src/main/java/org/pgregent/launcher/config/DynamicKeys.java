@@ -31,7 +31,7 @@ final class DynamicKeys {
         List<Draft> drafts = new ArrayList<>(List.of(
                 Key.of(NumberKey.TTL, "seconds the leader key lives without renewal; at least 20"),
                 Key.of(NumberKey.LOOP_WAIT, "seconds between two passes; at least 1"),
-                Key.of(NumberKey.RETRY_TIMEOUT, "seconds one pass may spend on store and PostgreSQL; at least 3"),
+                Key.of(NumberKey.RETRY_TIMEOUT, "seconds that one request to the DCS may take; at least 3"),
                 Key.of(NumberKey.PRIMARY_RACE_BACKOFF, "seconds to wait while WAL of the old primary still arrives"),
                 Key.of(NumberKey.MAXIMUM_LAG_ON_FAILOVER, "bytes a new primary may lack"),
                 Key.of(

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -32,7 +33,6 @@ import org.slf4j.LoggerFactory;
 public final class ConfigApi {
 
     private static final Logger LOG = LoggerFactory.getLogger(ConfigApi.class);
-    private static final Duration STORE_TIMEOUT = Duration.ofSeconds(3);
 
     /**
      * Keys whose values name programs, libraries or files, or let an account log in to PostgreSQL as superuser, which may run
@@ -45,6 +45,7 @@ public final class ConfigApi {
             Pattern.CASE_INSENSITIVE);
 
     private final Dcs dcs;
+    private final Supplier<Duration> retryTimeout;
     private final ClusterLayout layout;
     private final Duration shortestTtl;
     private final Runnable waker;
@@ -53,8 +54,10 @@ public final class ConfigApi {
      * @param shortestTtl the least ttl this node accepts
      * @param waker ends the agent's sleep
      */
-    public ConfigApi(Dcs dcs, ClusterLayout layout, Duration shortestTtl, Runnable waker) {
+    public ConfigApi(
+            Dcs dcs, Supplier<Duration> retryTimeout, ClusterLayout layout, Duration shortestTtl, Runnable waker) {
         this.dcs = dcs;
+        this.retryTimeout = retryTimeout;
         this.layout = layout;
         this.shortestTtl = shortestTtl;
         this.waker = waker;
@@ -152,7 +155,7 @@ public final class ConfigApi {
     }
 
     private Optional<Versioned<DynamicConfig>> read() throws DcsException {
-        ClusterView view = layout.parse(dcs.readAll(layout.base(), STORE_TIMEOUT), 0);
+        ClusterView view = layout.parse(dcs.readAll(layout.base(), retryTimeout.get()), 0);
         return view.config();
     }
 
@@ -162,7 +165,7 @@ public final class ConfigApi {
                         layout.renderObject(new LinkedHashMap<>(config.document())),
                         expect,
                         Optional.empty(),
-                        STORE_TIMEOUT)
+                        retryTimeout.get())
                 .written();
     }
 

@@ -1,6 +1,5 @@
 package org.pgregent.launcher.rest;
 
-import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -22,7 +21,6 @@ import org.pgregent.launcher.config.RestConfig.ClientCertificates;
 /** What each request is answered with; knows nothing of the HTTP server. Safe for use by many threads. */
 public final class RestApi {
 
-    private static final Duration STORE_TIMEOUT = Duration.ofSeconds(3);
     private static final String JSON = "application/json";
     private static final String TEXT = "text/html";
     private static final String PAGE = "text/html;charset=utf-8";
@@ -220,7 +218,7 @@ public final class RestApi {
             if (known.reachable() && before - known.readNanos() < FRESH_NANOS) {
                 return Optional.of(known);
             }
-            lastRead = layout.parse(dcs.readAll(layout.base(), STORE_TIMEOUT), before);
+            lastRead = layout.parse(dcs.readAll(layout.base(), board.retryTimeout()), before);
             return Optional.of(lastRead);
         } catch (DcsException e) {
             return Optional.empty();

@@ -8,6 +8,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
@@ -27,18 +28,21 @@ import org.slf4j.LoggerFactory;
 public final class StoreDesk implements OperatorDesk {
 
     private static final Logger LOG = LoggerFactory.getLogger(StoreDesk.class);
-    private static final Duration STORE_TIMEOUT = Duration.ofSeconds(3);
+
     private static final Duration ASK_TIMEOUT = Duration.ofSeconds(2);
 
     private final Dcs dcs;
+    private final Supplier<Duration> retryTimeout;
     private final ClusterLayout layout;
     private final Peers peers;
     private final Clock clock;
     private final Runnable waker;
 
     /** @param waker ends the agent's sleep */
-    public StoreDesk(Dcs dcs, ClusterLayout layout, Peers peers, Clock clock, Runnable waker) {
+    public StoreDesk(
+            Dcs dcs, Supplier<Duration> retryTimeout, ClusterLayout layout, Peers peers, Clock clock, Runnable waker) {
         this.dcs = dcs;
+        this.retryTimeout = retryTimeout;
         this.layout = layout;
         this.peers = peers;
         this.clock = clock;
@@ -49,7 +53,7 @@ public final class StoreDesk implements OperatorDesk {
     public Optional<ClusterView> read() {
         try {
             long before = clock.monotonicNanos();
-            return Optional.of(layout.parse(dcs.readAll(layout.base(), STORE_TIMEOUT), before));
+            return Optional.of(layout.parse(dcs.readAll(layout.base(), retryTimeout.get()), before));
         } catch (DcsException e) {
             LOG.info("the store could not be read: {}", e.getMessage());
             return Optional.empty();
@@ -68,8 +72,8 @@ public final class StoreDesk implements OperatorDesk {
 
     private Outcome write(FailoverRequest request, Expect expect) {
         try {
-            WriteResult result =
-                    dcs.put(layout.failover(), layout.renderFailover(request), expect, Optional.empty(), STORE_TIMEOUT);
+            WriteResult result = dcs.put(
+                    layout.failover(), layout.renderFailover(request), expect, Optional.empty(), retryTimeout.get());
             return result.written() ? Outcome.WRITTEN : Outcome.CHANGED_MEANWHILE;
         } catch (DcsException e) {
             LOG.warn("the failover key could not be written: {}", e.getMessage());

@@ -25,12 +25,12 @@ final class DuplicateName {
     /** The log shows lines with this marker under Python's level CRITICAL. */
     private static final Marker CRITICAL = MarkerFactory.getMarker("critical");
 
-    private static final Duration READ = Duration.ofSeconds(3);
     private static final Duration RETRY = Duration.ofSeconds(1);
     private static final Duration SAY_AGAIN = Duration.ofSeconds(5);
 
     private final String store;
     private final Dcs dcs;
+    private final Duration retryTimeout;
     private final ClusterLayout layout;
     private final NodeName name;
     private final HttpPeers peers;
@@ -45,6 +45,7 @@ final class DuplicateName {
     DuplicateName(
             String store,
             Dcs dcs,
+            Duration retryTimeout,
             ClusterLayout layout,
             NodeName name,
             HttpPeers peers,
@@ -52,6 +53,7 @@ final class DuplicateName {
             LeftRunning meanwhile) {
         this.store = store;
         this.dcs = dcs;
+        this.retryTimeout = retryTimeout;
         this.layout = layout;
         this.name = name;
         this.peers = peers;
@@ -108,6 +110,6 @@ final class DuplicateName {
     }
 
     private ClusterView read() throws DcsException {
-        return layout.parse(dcs.readAll(layout.base(), READ), System.nanoTime());
+        return layout.parse(dcs.readAll(layout.base(), retryTimeout), System.nanoTime());
     }
 }

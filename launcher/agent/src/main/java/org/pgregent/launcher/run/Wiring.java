@@ -4,9 +4,11 @@ import com.google.inject.AbstractModule;
 import com.google.inject.Provides;
 import com.google.inject.Singleton;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Supplier;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.Ports;
@@ -146,7 +148,14 @@ final class Wiring extends AbstractModule {
                 ? "etcd"
                 : config.store().section();
         return new DuplicateName(
-                store, dcs, new ClusterLayout(local.basePath()), local.name(), peers, waker, leftRunning);
+                store,
+                dcs,
+                lastKnown(local).retryTimeout(),
+                new ClusterLayout(local.basePath()),
+                local.name(),
+                peers,
+                waker,
+                leftRunning);
     }
 
     @Provides
@@ -241,7 +250,8 @@ final class Wiring extends AbstractModule {
             Waker waker,
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
-        StoreDesk desk = new StoreDesk(dcs, layout, peers, clock, waker);
+        Supplier<Duration> retryTimeout = agent.statusBoard()::retryTimeout;
+        StoreDesk desk = new StoreDesk(dcs, retryTimeout, layout, peers, clock, waker);
         return new RestApi(
                 local,
                 agent.statusBoard(),
@@ -249,7 +259,7 @@ final class Wiring extends AbstractModule {
                 postgres,
                 clock,
                 HandoverApi.over(desk, local.shortestTtl()),
-                new ConfigApi(dcs, layout, local.shortestTtl(), waker),
+                new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),
                 OperationsApi.over(new AgentDesk(agent, local, clock, reload)),
                 meters,
                 config.rest());

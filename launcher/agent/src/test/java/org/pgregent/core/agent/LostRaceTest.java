@@ -15,6 +15,7 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
+import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Failsafe;
@@ -49,7 +50,7 @@ class LostRaceTest {
         Clock clock = new BootClock();
         Runnable waker = () -> {};
         LeaseKeeper lease = new LeaseKeeper(dcs, clock);
-        lease.renewIfDue(settings, false, CALL);
+        lease.renewIfDue(settings, false, false, CALL);
         LocalNode local = new LocalNode(
                 "main",
                 new NodeName("n1"),
@@ -81,14 +82,12 @@ class LostRaceTest {
                         clock,
                         LastMomentCheck::rightAndGuard),
                 new OrderBoard(waker));
+        Budget budget = new Budget(clock, () -> WriteRight.NONE);
+        budget.begin(settings, CALL);
         try (Logged log = new Logged()) {
             assertThat(effects.run(
                             new Action.AcquireLeadership(),
-                            new Effects.Context(
-                                    ClusterView.UNKNOWN,
-                                    settings,
-                                    new DynamicConfig(Map.of()),
-                                    Budget.of(clock, CALL))))
+                            new Effects.Context(ClusterView.UNKNOWN, settings, new DynamicConfig(Map.of()), budget)))
                     .isFalse();
             assertThat(log.lines()).singleElement().asString().startsWith("Could not take out TTL lock");
         }

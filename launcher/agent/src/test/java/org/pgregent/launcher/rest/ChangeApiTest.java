@@ -42,7 +42,7 @@ class ChangeApiTest {
         return new ChangeApi(
                 new Access(desk::read, credentials, allowAll),
                 new HandoverApi(desk, Duration.ofSeconds(20)),
-                new ConfigApi(dcs, layout, Duration.ofSeconds(20), () -> {}),
+                new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
                 new OperationsApi(node));
     }
 

@@ -33,7 +33,8 @@ class ConfigApiTest {
     private final ClusterLayout layout = new ClusterLayout("/service/main");
     private final Dcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
     private final AtomicInteger wakes = new AtomicInteger();
-    private final ConfigApi api = new ConfigApi(dcs, layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
+    private final ConfigApi api = new ConfigApi(
+            dcs, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
 
     private void store(String text) throws DcsException {
         dcs.put(layout.config(), text.getBytes(StandardCharsets.UTF_8), Expect.anything(), Optional.empty(), TIMEOUT);
@@ -141,7 +142,8 @@ class ConfigApiTest {
     void aConcurrentChangeIsReportedAndKept() throws Exception {
         store("{\"ttl\": 30}");
         Dcs rival = before(() -> store("{\"ttl\": 40}"));
-        ConfigApi beaten = new ConfigApi(rival, layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
+        ConfigApi beaten = new ConfigApi(
+                rival, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
 
         assertThat(beaten.patch(Map.of("ttl", 50), true).status()).isEqualTo(409);
         assertThat(stored()).isEqualTo("{\"ttl\": 40}");
@@ -183,7 +185,8 @@ class ConfigApiTest {
         Dcs gone = before(() -> {
             throw new DcsUnavailableException("gone");
         });
-        ConfigApi cut = new ConfigApi(gone, layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
+        ConfigApi cut = new ConfigApi(
+                gone, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
         assertThat(cut.put(Map.of("ttl", 20), true).status()).isEqualTo(502);
     }
 

@@ -28,6 +28,7 @@ class OperationsApiTest {
                 new HandoverApi(desk, Duration.ofSeconds(20)),
                 new ConfigApi(
                         new MemoryDcs(new MemoryStore(System::nanoTime)),
+                        () -> Duration.ofSeconds(3),
                         new ClusterLayout(FakeDesk.BASE),
                         Duration.ofSeconds(20),
                         () -> {}),

@@ -125,8 +125,11 @@ final class Served {
                 looked,
                 clock,
                 HandoverApi.over(
-                        new StoreDesk(changed, layout, peers, clock, wakes::incrementAndGet), local.shortestTtl()),
-                new ConfigApi(changed, layout, local.shortestTtl(), wakes::incrementAndGet),
+                        new StoreDesk(
+                                changed, () -> Duration.ofSeconds(3), layout, peers, clock, wakes::incrementAndGet),
+                        local.shortestTtl()),
+                new ConfigApi(
+                        changed, () -> Duration.ofSeconds(3), layout, local.shortestTtl(), wakes::incrementAndGet),
                 new OperationsApi(new FakeNode()),
                 new Meters(),
                 config);

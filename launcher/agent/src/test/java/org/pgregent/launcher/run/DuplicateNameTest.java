@@ -90,6 +90,7 @@ class DuplicateNameTest {
         return new DuplicateName(
                 "etcd",
                 dcs,
+                Duration.ofSeconds(3),
                 new ClusterLayout("/service/main"),
                 new NodeName("n1"),
                 new HttpPeers(nothing),

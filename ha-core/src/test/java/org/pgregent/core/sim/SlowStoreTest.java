@@ -1,0 +1,62 @@
+package org.pgregent.core.sim;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** The DCS answers every request late for ten minutes. A renewal takes two round trips. */
+class SlowStoreTest {
+
+    private static final long SECOND = 1_000_000_000L;
+    private static final long MILLI = 1_000_000L;
+
+    /** The slowness begins at different moments between two renewals. */
+    @ParameterizedTest
+    @CsvSource({"30,10,10,1700", "30,10,10,3000", "30,10,10,4800", "20,5,5,2400", "20,1,3,1400", "60,10,20,9000"})
+    void thePrimaryKeepsRunning(int ttl, int loopWait, int retryTimeout, int roundTripMillis) {
+        for (int seed = 1; seed <= 10; seed += 3) {
+            SimCluster cluster = new SimCluster(
+                    Setup.quiet(seed, ttl, loopWait, retryTimeout, 0), RealAgent::new, Mutant.NONE, true);
+            try {
+                cluster.begin();
+                cluster.scheduler().runUntil((120 + seed) * SECOND);
+                SimNode primary = cluster.primary().orElseThrow();
+                // From here on, the end of any postmaster is a violation.
+                cluster.ledger().settled();
+
+                cluster.faults().slowStore(roundTripMillis * MILLI, 720 * SECOND);
+                cluster.scheduler().runUntil(780 * SECOND);
+
+                assertThat(cluster.primary()).contains(primary);
+                assertThat(cluster.missing()).isEmpty();
+            } finally {
+                cluster.scheduler().close();
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"30,10,10,600", "30,10,10,2200", "30,10,10,3100", "20,1,3,1200", "20,4,7,1800", "60,10,20,6000"})
+    void aLostPrimaryIsReplaced(int ttl, int loopWait, int retryTimeout, int roundTripMillis) {
+        for (int seed = 1; seed <= 10; seed += 3) {
+            SimCluster cluster = new SimCluster(
+                    Setup.quiet(seed, ttl, loopWait, retryTimeout, 0), RealAgent::new, Mutant.NONE, true);
+            try {
+                cluster.begin();
+                cluster.scheduler().runUntil(120 * SECOND);
+                SimNode lost = cluster.primary().orElseThrow();
+                cluster.faults().slowStore(roundTripMillis * MILLI, 720 * SECOND);
+                cluster.scheduler().runUntil((120 + 7 * (seed - 1)) * SECOND);
+
+                lost.crashMachine();
+                // Liveness checks the time that this takes.
+                cluster.scheduler().runUntil(600 * SECOND);
+
+                assertThat(cluster.primary()).isPresent().get().isNotSameAs(lost);
+            } finally {
+                cluster.scheduler().close();
+            }
+        }
+    }
+}
