@@ -84,11 +84,14 @@ final class EmbeddedPeer {
         }
         Path myid = settings.dataDir().resolve("myid");
         String id = Integer.toString(settings.id());
-        if (Files.exists(myid) && !Files.readString(myid).trim().equals(id)) {
-            throw new IOException(settings.dataDir() + " belongs to server "
-                    + Files.readString(myid).trim() + ", not to " + id + "; give each server a folder of its own");
+        // Earlier versions left an empty file when the disk was full.
+        String owner = Files.exists(myid) ? Files.readString(myid).trim() : "";
+        if (owner.isEmpty()) {
+            QuorumFiles.replace(myid, id + "\n");
+        } else if (!owner.equals(id)) {
+            throw new IOException(settings.dataDir() + " belongs to server " + owner + ", not to " + id
+                    + "; give each server a folder of its own");
         }
-        Files.writeString(myid, id + "\n");
     }
 
     /**

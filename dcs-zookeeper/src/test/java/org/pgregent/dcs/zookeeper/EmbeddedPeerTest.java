@@ -1,10 +1,12 @@
 package org.pgregent.dcs.zookeeper;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -21,6 +23,19 @@ class EmbeddedPeerTest {
                 "log_dir", folder.resolve("log").toString(),
                 "servers", Map.of(1, "127.0.0.1:1:2:3"));
         return EmbeddedSettings.parse("zookeeper", Map.of("embedded", embedded)).orElseThrow();
+    }
+
+    @Test
+    void myidIsWrittenOnlyIfItIsMissingOrEmpty() throws Exception {
+        Path myid =
+                Files.createFile(Files.createDirectories(folder.resolve("data")).resolve("myid"));
+        EmbeddedPeer.prepareFolders(settings());
+        assertThat(myid).hasContent("1");
+
+        FileTime old = FileTime.fromMillis(0);
+        Files.setLastModifiedTime(myid, old);
+        EmbeddedPeer.prepareFolders(settings());
+        assertThat(Files.getLastModifiedTime(myid)).isEqualTo(old);
     }
 
     @Test

@@ -14,6 +14,9 @@ final class SlowRequests implements Connection.Listener {
 
     private static final long ANSWERING = Long.MAX_VALUE;
 
+    /** Below the listener's limit on connections, so that idle ones never shut out a health check or a failsafe request. */
+    private static final int OPEN_MAX = 400;
+
     private final Duration patience;
 
     /** Since when each is waited for. */
@@ -28,7 +31,20 @@ final class SlowRequests implements Connection.Listener {
         // Below TLS there is the one of HTTP, which says all.
         if (!(connection instanceof SslConnection)) {
             waiting.put(connection, System.nanoTime());
+            if (waiting.size() > OPEN_MAX) {
+                closeLongestIdle();
+            }
         }
+    }
+
+    private void closeLongestIdle() {
+        waiting.entrySet().stream()
+                .filter(entry -> entry.getValue() != ANSWERING)
+                .min(Map.Entry.comparingByValue())
+                .ifPresent(entry -> {
+                    waiting.remove(entry.getKey());
+                    entry.getKey().getEndPoint().close();
+                });
     }
 
     @Override

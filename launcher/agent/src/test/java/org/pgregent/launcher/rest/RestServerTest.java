@@ -1,6 +1,7 @@
 package org.pgregent.launcher.rest;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 import java.io.IOException;
@@ -9,6 +10,7 @@ import java.net.Inet4Address;
 import java.net.InetAddress;
 import java.net.NetworkInterface;
 import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -17,6 +19,7 @@ import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.List;
@@ -82,6 +85,29 @@ class RestServerTest {
         RestServer started = RestServer.start(config, served.api(config, dcs));
         server = Optional.of(started);
         return started.port();
+    }
+
+    @Test
+    void idleConnectionsDoNotShutOutARequest() throws Exception {
+        RestConfig config = Served.config("127.0.0.1", 0, Served.rights(Optional.empty(), false), Optional.empty());
+        server = Optional.of(RestServer.start(config, served.api(config, dcs), Duration.ofHours(1)));
+        int port = server.get().port();
+        List<Socket> idle = new ArrayList<>();
+        try {
+            while (idle.size() < 520) {
+                idle.add(new Socket("127.0.0.1", port));
+            }
+            assertThat(send("127.0.0.1", port, "GET /config", "").statusCode()).isEqualTo(200);
+
+            // The request did not have to wait until all idle connections had timed out.
+            Socket recent = idle.get(450);
+            recent.setSoTimeout(200);
+            assertThatThrownBy(() -> recent.getInputStream().read()).isInstanceOf(SocketTimeoutException.class);
+        } finally {
+            for (Socket socket : idle) {
+                socket.close();
+            }
+        }
     }
 
     private int start() throws IOException {
