@@ -22,8 +22,6 @@ import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
-import org.pgregent.core.port.Postgres.StopMode;
-import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.rules.RuleBook;
 import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
@@ -188,12 +186,7 @@ public final class Agent implements AutoCloseable {
                 ports.clock().monotonicNanos(),
                 ports.clock().wall(),
                 ports.chance().getAsLong());
-        Decision decision;
-        try {
-            decision = decider.decide(cluster, node, settings, now, memory);
-        } catch (RuntimeException e) {
-            return failClosed(e);
-        }
+        Decision decision = decider.decide(cluster, node, settings, now, memory);
         StatusBoard.Pass pass =
                 new StatusBoard.Pass(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
         failsafe.decided(pass);
@@ -229,10 +222,10 @@ public final class Agent implements AutoCloseable {
             guard.arm();
         }
         if (renewed && leading && budget.isSlow()) {
-// The limit of this pass came from the previous renewal, and could leave no time for the read.
-budget.begin(settings, lease.left());
-}
-return clusterReader.read(budget.next());
+            // The limit of this pass came from the previous renewal, and could leave no time for the read.
+            budget.begin(settings, lease.left());
+        }
+        return clusterReader.read(budget.next());
     }
 
     /** Whether the leader key was attached to the present lease when the DCS last answered. */
@@ -363,25 +356,6 @@ return clusterReader.read(budget.next());
         return decision.revisitIn().isZero() || decision.revisitIn().compareTo(sleep) > 0
                 ? sleep
                 : decision.revisitIn();
-    }
-
-    /** A decision that cannot be made is a broken invariant: stop taking writes, then end. */
-    private Duration failClosed(RuntimeException broken) {
-        LOG.error("no decision could be made; stopping PostgreSQL and ending this agent", broken);
-        try {
-            if (!settings.paused()) {
-                ports.postgres().stop(StopMode.IMMEDIATE, Duration.ofSeconds(30));
-            }
-        } catch (PostgresException e) {
-            LOG.error("PostgreSQL could not be stopped; the guard will", e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-        effects.run(
-                new Action.End(1, "no decision could be made: " + broken),
-                new Effects.Context(ClusterView.UNKNOWN, settings, config, budget));
-        end();
-        return Duration.ZERO;
     }
 
     /** The guard ends too, unless PostgreSQL may still be writable without an agent. */

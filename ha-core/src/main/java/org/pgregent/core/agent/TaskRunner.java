@@ -34,6 +34,9 @@ final class TaskRunner {
     private boolean bodyRuns;
     private Waiting waiting;
 
+    /** An error that another attempt would not cure, such as a class that cannot be loaded. It ends the agent. */
+    private Error fatal;
+
     TaskRunner(Tasks tasks, Clock clock, Runnable waker) {
         this.tasks = tasks;
         this.clock = clock;
@@ -41,6 +44,9 @@ final class TaskRunner {
     }
 
     synchronized Optional<TaskView> view() {
+        if (fatal != null) {
+            throw fatal;
+        }
         return view;
     }
 
@@ -90,6 +96,8 @@ final class TaskRunner {
             // The body was cancelled, which is its end; the thread is done with it.
             LOG.info("{} was cancelled", kind.words());
             ended(id, kind, Phase.CANCELLED, Optional.of("cancelled"), Optional.empty());
+        } catch (LinkageError e) {
+            endTheAgent(e);
         } catch (RuntimeException | Error e) {
             // Also what no program should catch: a task that ended unheard would be waited for as long as this agent
             // runs.
@@ -98,13 +106,24 @@ final class TaskRunner {
         }
     }
 
+    private void endTheAgent(Error cause) {
+        synchronized (this) {
+            fatal = cause;
+        }
+        waker.run();
+    }
+
     private void ended(long id, TaskKind kind, Phase phase, Optional<String> failure, Optional<Divergence> divergence) {
         synchronized (this) {
             bodyRuns = false;
             if (waiting != null) {
                 Waiting next = waiting;
                 waiting = null;
-                begin(next.kind(), next.body());
+                try {
+                    begin(next.kind(), next.body());
+                } catch (OutOfMemoryError noThread) {
+                    endTheAgent(noThread);
+                }
             } else {
                 view = Optional.of(new TaskView(
                         id,

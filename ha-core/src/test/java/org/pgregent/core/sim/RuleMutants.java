@@ -124,7 +124,7 @@ final class RuleMutants {
                                                 : Optional.empty()))))),
                 Mutant.agent(
                         "a-rule-throws",
-                        Invariant.NO_ERROR_IS_LOGGED,
+                        Invariant.NOTHING_IS_THROWN,
                         "a rule cannot make its decision now and then",
                         (local, p) -> new RealAgent(AgentTrials.withRules(local, p, before(Rule.rule("throw", s -> {
                             if (s.nobodyLeads() && s.postgres().isReplica()) {

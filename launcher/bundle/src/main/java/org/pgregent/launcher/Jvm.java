@@ -31,6 +31,15 @@ public final class Jvm {
 
     private Jvm() {}
 
+    /** Sets system properties that the user has not set. Must be called before the first program is started or name is resolved. */
+    static void setDefaults() {
+        // By default Java starts programs through a helper in the JRE, which no longer matches after an update of the
+        // JRE.
+        System.getProperties().putIfAbsent("jdk.lang.Process.launchMechanism", "FORK");
+        // While DNS is away, Java 21 and later then use the last known address, for up to a week.
+        System.getProperties().putIfAbsent("sun.net.inetaddr.stale.ttl", "604800");
+    }
+
     /** The archive wants the same ones when it is made and when it is used. */
     private static List<String> javaWithFlags() {
         List<String> command = new ArrayList<>();

@@ -181,10 +181,20 @@ public final class Main implements Callable<Integer> {
             CtlMain.main(Arrays.copyOfRange(arguments, 1, arguments.length));
             return;
         }
+        Jvm.setDefaults();
         Requests.mayNameHosts();
         ProgramLog log = ProgramLog.start();
-        int code = execute(arguments);
-        System.exit(log.flush() || code != 0 ? code : LOG_LOST);
+        try {
+            int code = execute(arguments);
+            System.exit(log.flush() || code != 0 ? code : LOG_LOST);
+        } catch (Error e) {
+            log.flush();
+            e.printStackTrace();
+        } finally {
+            // A library's thread must not keep a process alive that has no agent: the service manager would not restart
+            // it.
+            Runtime.getRuntime().halt(1);
+        }
     }
 
     /** One file and nothing else starts an agent: to read all the options' annotations first would be a good part of its start. */

@@ -60,7 +60,12 @@ public final class LocalSql {
         });
         Thread thread = new Thread(task, what);
         thread.setDaemon(true);
-        thread.start();
+        try {
+            thread.start();
+        } catch (OutOfMemoryError noThread) {
+            throw new PostgresException(
+                    what + ": no thread can be started; raise TasksMax or the limit on processes", noThread);
+        }
         try {
             return task.get(limit.leftMillis() + GRACE.toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {

@@ -22,6 +22,10 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The agent logs by SLF4J, takes no signals and never ends the JVM; but its thread keeps the JVM alive until {@link #close}.
  * When the JVM dies without that, PostgreSQL lives on; a primary is stopped by its guard before another node may take over.
+ *
+ * <p>The same holds after an internal error: the agent ends, {@link #await} returns 1 or throws, and the program should start a new agent.
+ * Run the JVM with {@code -Djdk.lang.Process.launchMechanism=FORK}, or it can start no program after its JRE has been updated. From Java 21
+ * on, {@code -Dsun.net.inetaddr.stale.ttl=604800} keeps the addresses of the DCS while DNS is away.
  */
 public final class PgRegent implements AutoCloseable {
 

@@ -3,6 +3,7 @@ package org.pgregent.launcher.run;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
@@ -10,32 +11,50 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The answer to what must not happen: nothing stays writable without an agent that knows what it does. A standby is left alone,
- * and so is everything while the cluster is paused. Whatever is not stopped here the guard stops at its deadline.
+ * Handles a fault that ends the agent. PostgreSQL keeps running if the guard is armed, as after {@code kill -9}, and the next agent takes
+ * it over. Without an armed guard, a writable PostgreSQL is stopped. A standby is left alone, and so is everything in pause.
  */
 final class FaultHandler implements Consumer<Throwable> {
 
     private static final Logger LOG = LoggerFactory.getLogger(FaultHandler.class);
 
+    private static final Duration CHECK = Duration.ofSeconds(2);
+
     private final Postgres postgres;
+    private final Deadman guard;
     private final BooleanSupplier paused;
 
-    FaultHandler(Postgres postgres, BooleanSupplier paused) {
+    FaultHandler(Postgres postgres, Deadman guard, BooleanSupplier paused) {
         this.postgres = postgres;
+        this.guard = guard;
         this.paused = paused;
     }
 
     @Override
     public void accept(Throwable broken) {
-        LOG.error("this agent is broken and ends", broken);
+        try {
+            LOG.error("The agent exits after an internal error and must be started again", broken);
+        } finally {
+            stopIfUnguarded();
+        }
+    }
+
+    /** Before the first pass, the guard of the previous agent has not been taken over yet. */
+    private boolean isGuarded() {
+        return guard.observe().isArmed()
+                || guard.ensure(CHECK) && guard.observe().isArmed();
+    }
+
+    private void stopIfUnguarded() {
         try {
             if (!paused.getAsBoolean()
-                    && postgres.observe(Duration.ofSeconds(2)).mayBeWritable()) {
-                LOG.error("stopping PostgreSQL, for it may be writable");
+                    && !isGuarded()
+                    && (postgres.observe(CHECK).mayBeWritable() || postgres.wasAskedToPromote())) {
+                LOG.error("Stopping PostgreSQL, because it may be writable and no guard is armed");
                 postgres.stop(StopMode.IMMEDIATE, Duration.ofSeconds(30));
             }
         } catch (PostgresException e) {
-            LOG.error("PostgreSQL could not be stopped; the guard will: {}", e.getMessage());
+            LOG.error("PostgreSQL could not be stopped; stop it manually: {}", e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

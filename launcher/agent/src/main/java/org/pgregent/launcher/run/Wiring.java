@@ -231,8 +231,8 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    FaultHandler faultHandler(Postgres postgres, Agent agent) {
-        return new FaultHandler(postgres, () -> agent.statusBoard()
+    FaultHandler faultHandler(Postgres postgres, Deadman guard, Agent agent) {
+        return new FaultHandler(postgres, guard, () -> agent.statusBoard()
                 .last()
                 .map(pass -> pass.settings().paused())
                 .orElse(false));

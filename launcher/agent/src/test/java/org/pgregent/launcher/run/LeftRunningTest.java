@@ -65,6 +65,21 @@ class LeftRunningTest {
         assertThat(stops).isEmpty();
     }
 
+    private void fault(GuardView guard) {
+        Postgres postgres = fake(Postgres.class, Map.of("observe", primary, "wasAskedToPromote", false));
+        Deadman deadman = fake(Deadman.class, Map.of("observe", guard, "ensure", true));
+        new FaultHandler(postgres, deadman, () -> false).accept(new NoClassDefFoundError("the jar was overwritten"));
+    }
+
+    @Test
+    void aFaultInTheAgentStopsAPrimaryOnlyIfNoGuardIsArmed() {
+        fault(new GuardView(true, Optional.of(1L)));
+        assertThat(stops).isEmpty();
+
+        fault(new GuardView(true, Optional.empty()));
+        assertThat(stops).containsExactly("IMMEDIATE");
+    }
+
     /** For example the leader of a running Patroni, if an operator starts this agent beside it. */
     @Test
     void aServerThatNoAgentOfThisNodeLookedAfterIsNotTouched() throws Exception {
