@@ -63,6 +63,7 @@ class OutageTest {
             Point before = cluster.ledger().lastAcknowledged().orElseThrow();
 
             long end = (180 + seed) * SECOND;
+            cluster.liveness().disturbedUntil(end);
             for (int one = 0; one <= 3; one++) {
                 for (int other = 0; other <= 3; other++) {
                     cluster.network().cut(one, other, end);
