@@ -129,7 +129,12 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.slots = new Slots(sql);
 
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
-        this.promotion = new PgPromotion(config.folders().stateDir(), process, sql, skipped);
+        this.promotion = new PgPromotion(
+                new Mark(config.folders().stateDir().resolve("promoting"), config.dataDir()),
+                process,
+                controlData,
+                files,
+                skipped);
         this.scripts = new PgScripts(config);
         this.server = new PgServer(
                 config,
@@ -199,11 +204,6 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     /** Why a running server does not let us in, if that is on account of user, password or pg_hba.conf. Asked at the start. */
     public Optional<String> refusal(Duration timeout) throws PostgresException {
         return observer.refusal(Deadline.in(timeout));
-    }
-
-    /** Set when a server that this process started, and never was let in by, has nothing to replay that could change that. */
-    public Optional<String> lockedOut() {
-        return server.lockedOut();
     }
 
     @Override
@@ -291,7 +291,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public void promote(Timeline next, Duration standstill) throws PostgresException, InterruptedException {
-        promotion.run(next, standstill);
+        promotion.run(
+                next, standstill, () -> observe(standstill.dividedBy(3)).wal().replayed());
         archiver.start();
     }
 
@@ -426,7 +427,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void close() {
         archiver.close();
         stalls.close();
-        probe.close();
+        probe.shutDown();
         process.close();
         scripts.close();
     }

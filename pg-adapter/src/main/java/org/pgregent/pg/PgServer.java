@@ -37,6 +37,7 @@ final class PgServer {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgServer.class);
     private static final Duration RELOAD = Duration.ofSeconds(5);
+    private static final Duration UNCONFIRMED_RELOAD = Duration.ofSeconds(1);
     private static final Duration POLL = Duration.ofMillis(10);
     private static final Duration MAKING_READY = Duration.ofMinutes(10);
 
@@ -79,7 +80,7 @@ final class PgServer {
         this.skipped = skipped;
         this.scripts = scripts;
         this.gate = gate;
-        this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"));
+        this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"), config.dataDir());
         this.opening = new Opening(config, process, probe);
         this.startParameters = new StartParameters(controlData);
     }
@@ -100,10 +101,6 @@ final class PgServer {
     /** This node's own configuration has changed: {@link #applied} has no fingerprint until the files are written again. */
     void markReconfigured() {
         reconfigured = true;
-    }
-
-    Optional<String> lockedOut() {
-        return opening.lockedOut();
     }
 
     void start(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
@@ -255,7 +252,13 @@ final class PgServer {
     }
 
     void admitClients(Deadline deadline) throws PostgresException, InterruptedException {
-        reloadAndWait(false, deadline);
+        try {
+            reloadAndWait(false, deadline);
+        } catch (PostgresException e) {
+            // The postmaster reloads pg_hba.conf whether or not the agent can log in to see that.
+            LOG.warn("Admitting clients without a confirmation of the reload: {}", e.getMessage());
+            gate.around(false, () -> signalReload(deadline));
+        }
         clientsHeld.set(false);
     }
 
@@ -266,10 +269,14 @@ final class PgServer {
             String before;
             try {
                 before = changes.lastRead(soon);
-            } finally {
+            } catch (PostgresException e) {
                 // Waiting commits may have used up all connections, and only the new names can end that.
                 signalReload(deadline);
+                // The lines that refuse clients must stay in pg_hba.conf until the postmaster has read it.
+                deadline.pause(holdClients ? UNCONFIRMED_RELOAD : Duration.ZERO);
+                throw e;
             }
+            signalReload(deadline);
             while (changes.lastRead(deadline).equals(before)) {
                 if (soon.hasPassed()) {
                     throw new PostgresException(

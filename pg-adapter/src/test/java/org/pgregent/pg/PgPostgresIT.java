@@ -246,7 +246,7 @@ class PgPostgresIT {
             try {
                 c.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), Duration.ZERO);
             } catch (PostgresException late) {
-                assertThat(late).hasMessageContaining("did not let us in in time");
+                assertThat(late).hasMessageContaining("did not accept connections in time");
             }
             await("streaming", () -> c.view().isStreaming());
             assertThat(c.ask("SELECT conninfo FROM pg_stat_wal_receiver")).contains(" krbsrvname=pg ");
@@ -632,48 +632,48 @@ class PgPostgresIT {
         try (PgPostgres second = new PgPostgres(a.config)) {
             PostgresView view = PgFixture.look(second);
             assertThat(view.process()).isEqualTo(Process.RUNNING);
-            assertThat(view.role()).isEmpty();
+            assertThat(view.rejectsAgent()).isTrue();
             assertThat(view.trouble().orElseThrow()).contains("postgresql.authentication.superuser");
         }
     }
 
-    /**
-     * A server that is started as primary, or as a standby without an upstream, gets no new roles by replication. So if the
-     * agent's login is refused, waiting does not help.
-     */
     @Test
-    void stopsAServerItStartedIfTheLoginIsRefused() throws Exception {
+    void startPromotionAndStopNeedNoLogin() throws Exception {
         a.primary();
         a.sql("ALTER ROLE postgres PASSWORD 'another'");
         a.postgres.stop(StopMode.FAST, LONG);
-        try (PgPostgres second = new PgPostgres(a.config)) {
-            assertThatThrownBy(() -> second.startPrimary(PostgresSettings.NONE, LONG))
-                    .hasMessageContaining("stopped again");
-            assertThatThrownBy(() -> second.startReplica(PostgresSettings.NONE, Optional.empty(), LONG))
-                    .isInstanceOf(PostgresException.class)
-                    .hasMessageContaining("postgresql.authentication.superuser")
-                    .hasMessageContaining("stopped again");
-            assertThat(PgFixture.look(second).process()).isEqualTo(Process.STOPPED);
-            assertThat(second.lockedOut().orElseThrow()).contains("postgresql.authentication.superuser");
-        }
+
+        a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
+        assertThat(a.view().rejectsAgent()).isTrue();
+        assertThat(a.view().isReplica()).as("by a replication connection").isTrue();
+        assertThat(a.view().sync().abstains()).isTrue();
+        a.postgres.promote(new Timeline(2), LONG);
+        a.postgres.checkpoint(LONG);
+        a.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.startPrimary(PostgresSettings.NONE, LONG);
+        assertThat(a.view().isPrimary()).isTrue();
+        assertThat(a.view().wal().timeline()).contains(new Timeline(2));
+        assertThat(a.view().trouble().orElseThrow()).contains("postgresql.authentication.superuser");
+
+        a.postgres.reconfigure(PgFixture.withPasswords(a.config, "another"));
+        assertThat(a.view().probe()).isEqualTo(PostgresView.Probe.ANSWERED);
     }
 
     @Test
-    void aPrimaryWhosePasswordWasChangedGoesOnUntilItsAgentLearnsOfIt() throws Exception {
+    void theHeartbeatConnectionSurvivesASlowAnswer() throws Exception {
         a.primary();
-        a.sql("ALTER ROLE postgres PASSWORD 'another'");
-        a.postgres.stop(StopMode.FAST, LONG);
-        assertThatThrownBy(() -> a.postgres.startPrimary(PostgresSettings.NONE, LONG))
-                .isInstanceOf(PostgresException.class)
-                .hasMessageContaining("postgresql.authentication.superuser")
-                .hasMessageContaining("goes on running");
-        assertThat(a.view().process()).isEqualTo(Process.RUNNING);
-        assertThat(a.view().role()).isEmpty();
-        assertThat(a.postgres.lockedOut()).isEmpty();
-
-        a.postgres.reconfigure(PgFixture.withPasswords(a.config, "another"));
+        String heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
+        String backend = a.ask(heartbeat);
+        assertThat(new ProcessBuilder("kill", "-STOP", backend).start().waitFor())
+                .isZero();
+        try {
+            assertThat(a.postgres.observe(Duration.ofMillis(300)).probe()).isEqualTo(PostgresView.Probe.NO_ANSWER);
+        } finally {
+            assertThat(new ProcessBuilder("kill", "-CONT", backend).start().waitFor())
+                    .isZero();
+        }
         assertThat(a.view().isPrimary()).isTrue();
-        a.postgres.checkpoint(LONG);
+        assertThat(a.ask(heartbeat)).isEqualTo(backend);
     }
 
     @Test

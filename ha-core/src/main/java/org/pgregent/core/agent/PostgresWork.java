@@ -133,7 +133,13 @@ final class PostgresWork {
                 promote.lastKnownPosition()
                         .ifPresent(lsn -> LOG.info("last known position of the former leader: {}", lsn));
                 promotionAsked = true;
-                postgres.promote(promote.next(), startTimeout(settings));
+                try {
+                    postgres.promote(promote.next(), startTimeout(settings));
+                } catch (PostgresException e) {
+                    // A standby that was never signalled can go on running.
+                    promotionAsked = postgres.wasAskedToPromote();
+                    throw e;
+                }
             });
         } else if (task instanceof Action.StartReplica start) {
             return work(() -> postgres.startReplica(pg, start.upstream(), settings.replicaStartTimeout()));

@@ -36,6 +36,8 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
 
     /** The steps, in order; the last one instead of those before it. */
     public enum Phase {
+        /** A test connection to the address that the candidate has published. */
+        CONNECT,
         /** A checkpoint under full load, so that the one of the shutdown is short. */
         CHECKPOINT,
         /** PostgreSQL goes down. */
@@ -53,7 +55,8 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
         Optional<String> version = s.request().map(Versioned::version);
         boolean ended = !s.iLead()
                 || s.isHandingOver(Phase.TAKE_BACK) && s.postgres().isPrimary()
-                || s.isHandingOver(Phase.CHECKPOINT) && !version.equals(progress.map(Progress::version));
+                || (s.isHandingOver(Phase.CONNECT) || s.isHandingOver(Phase.CHECKPOINT))
+                        && !version.equals(progress.map(Progress::version));
         boolean runsAgain = s.iLead() || s.postgres().role().isPresent();
         return new HandoverMemory(
                 version.map(v -> request.filter(known -> known.version().equals(v))

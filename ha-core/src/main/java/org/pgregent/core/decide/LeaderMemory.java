@@ -4,6 +4,7 @@ import java.util.Collections;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
 
@@ -14,7 +15,8 @@ import org.pgregent.core.model.PostgresView.Control;
  * @param everLed this agent has led since it began, or since the store lost its data
  * @param lastKept when this node last renewed its lease as leader
  * @param keptLast the last decision was to renew the lease as leader
- * @param brokenSince since when this node leads while its PostgreSQL is down or silent
+ * @param brokenSince since when this node leads while its PostgreSQL is down or shows no sign of life
+ * @param standbysAt the furthest WAL position that another member had published at the last decision
  * @param letsLeaseEnd this leader's PostgreSQL neither answers nor ends: the lease is not renewed, so that another node may lead
  * @param ledBeforeTheMode this node led before the configuration asked for a mode that this version lacks, and no other node has
  *     led since
@@ -26,20 +28,35 @@ public record LeaderMemory(
         Optional<Long> lastKept,
         boolean keptLast,
         Optional<Long> brokenSince,
+        Lsn standbysAt,
         boolean letsLeaseEnd,
         boolean ledBeforeTheMode,
         SortedMap<String, Long> slotsSeen)
         implements Memory.Part {
 
     static final LeaderMemory NONE = new LeaderMemory(
-            Optional.empty(), false, Optional.empty(), false, Optional.empty(), false, false, new TreeMap<>());
+            Optional.empty(),
+            false,
+            Optional.empty(),
+            false,
+            Optional.empty(),
+            Lsn.ZERO,
+            false,
+            false,
+            new TreeMap<>());
 
     public LeaderMemory {
         slotsSeen = Collections.unmodifiableSortedMap(new TreeMap<>(slotsSeen));
     }
 
     LeaderMemory updated(Situation s) {
-        boolean broken = s.iLead() && s.postgres().role().isEmpty();
+        Lsn furthest = s.cluster().members().stream()
+                .filter(member -> !member.name().equals(s.me()))
+                .flatMap(member -> member.position().stream())
+                .reduce(Lsn.ZERO, Lsn::max);
+        // A primary that the agent cannot query may well be serving its clients.
+        boolean alive = s.postgres().runsAsPrimary() && (s.postgres().rejectsAgent() || furthest.isAfter(standbysAt));
+        boolean broken = s.iLead() && s.postgres().role().isEmpty() && !alive;
         boolean silent = s.postgres().role().isEmpty() && !s.postgres().isStopped();
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),
@@ -47,6 +64,7 @@ public record LeaderMemory(
                 lastKept,
                 keptLast,
                 broken ? brokenSince.or(() -> Optional.of(s.now().monotonicNanos())) : Optional.empty(),
+                furthest,
                 letsLeaseEnd && silent && !s.paused(),
                 ledBeforeTheMode(s),
                 !s.cluster().reachable() ? slotsSeen : s.iLead() ? slotsSeen(s) : new TreeMap<>());
@@ -89,19 +107,37 @@ public record LeaderMemory(
     /** As if this agent had just begun, with a PostgreSQL that runs already. */
     public LeaderMemory neverLed() {
         return new LeaderMemory(
-                Optional.empty(), false, lastKept, keptLast, brokenSince, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
+                Optional.empty(),
+                false,
+                lastKept,
+                keptLast,
+                brokenSince,
+                standbysAt,
+                letsLeaseEnd,
+                ledBeforeTheMode,
+                slotsSeen);
     }
 
     public LeaderMemory keptAt(long nanos) {
         return new LeaderMemory(
-                lease, everLed, Optional.of(nanos), keptLast, brokenSince, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
+                lease,
+                everLed,
+                Optional.of(nanos),
+                keptLast,
+                brokenSince,
+                standbysAt,
+                letsLeaseEnd,
+                ledBeforeTheMode,
+                slotsSeen);
     }
 
     LeaderMemory keptLast(boolean kept) {
-        return new LeaderMemory(lease, everLed, lastKept, kept, brokenSince, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
+        return new LeaderMemory(
+                lease, everLed, lastKept, kept, brokenSince, standbysAt, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
     }
 
     public LeaderMemory lettingLeaseEnd() {
-        return new LeaderMemory(lease, everLed, lastKept, keptLast, brokenSince, true, ledBeforeTheMode, slotsSeen);
+        return new LeaderMemory(
+                lease, everLed, lastKept, keptLast, brokenSince, standbysAt, true, ledBeforeTheMode, slotsSeen);
     }
 }

@@ -38,6 +38,18 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
     }
 
     /**
+     * The answers to a query that began after the given moment, of any age up to {@code most}. For a leader whose PostgreSQL hangs: each of
+     * its HA cycles waits for that server, so the answers are always seconds old. The members check again before one of them leads.
+     */
+    public List<PeerAnswer> since(long askedAfterNanos, Now now, Duration most) {
+        boolean recent = askedNanos
+                .filter(asked ->
+                        asked - askedAfterNanos >= 0 && now.since(asked).compareTo(most) <= 0)
+                .isPresent();
+        return recent ? answers : List.of();
+    }
+
+    /**
      * One member's answer.
      *
      * @param reachable false: nothing is known of its PostgreSQL, but for {@code down}

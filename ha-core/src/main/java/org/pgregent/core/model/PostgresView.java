@@ -13,6 +13,7 @@ import java.util.OptionalInt;
  *
  * @param dataDir what the data folder is good for
  * @param process whether a postmaster of that folder lives, and whether it lets us in
+ * @param probe how the agent's status query ended
  * @param role from {@code pg_is_in_recovery()}; empty when SQL did not answer
  * @param standbySignal whether the folder asks to be started as a standby
  * @param postmasterId pid and start time of the postmaster in one opaque text, to tell one from the next
@@ -33,6 +34,7 @@ import java.util.OptionalInt;
 public record PostgresView(
         DataDir dataDir,
         Process process,
+        Probe probe,
         Optional<Role> role,
         boolean standbySignal,
         Optional<String> postmasterId,
@@ -75,6 +77,19 @@ public record PostgresView(
         /** Lives, does not let clients in yet, or not any more. */
         STARTING,
         RUNNING
+    }
+
+    /** How the agent's status query ended. */
+    public enum Probe {
+        ANSWERED,
+        /**
+         * The server is alive, but rejects the agent: the password is wrong, for example, or no connection is free. Role and WAL
+         * position are known if a replication connection is possible. Standbys, slots and the WAL receiver are unknown, and look absent.
+         */
+        REJECTED,
+        /** The postmaster has been told to shut down. */
+        SHUTTING_DOWN,
+        NO_ANSWER
     }
 
     /**
@@ -262,6 +277,7 @@ public record PostgresView(
         return new PostgresView(
                 dataDir,
                 process,
+                Probe.NO_ANSWER,
                 Optional.empty(),
                 false,
                 Optional.empty(),
@@ -297,6 +313,10 @@ public record PostgresView(
         return process == Process.STARTING && standbySignal;
     }
 
+    public boolean rejectsAgent() {
+        return probe == Probe.REJECTED;
+    }
+
     public boolean isStreaming() {
         return replicationState.equals(Optional.of("streaming"));
     }
@@ -307,6 +327,11 @@ public record PostgresView(
      */
     public boolean mayBeWritable() {
         return process != Process.STOPPED && !isReplica() && (isPrimary() || !standbySignal);
+    }
+
+    /** It is open and not a standby, whether or not the agent can query it. */
+    public boolean runsAsPrimary() {
+        return process == Process.RUNNING && mayBeWritable();
     }
 
     public Optional<SystemId> systemId() {

@@ -92,7 +92,7 @@ public interface Postgres {
     /** Notes outside of the data folder which cluster this node belongs to. */
     void noteCluster(String cluster) throws PostgresException;
 
-    /** Writes a checkpoint now, on a running primary. */
+    /** Writes a checkpoint on a running primary. If the agent cannot log in, this returns without one. */
     void checkpoint(Duration timeout) throws PostgresException, InterruptedException;
 
     /**

@@ -92,6 +92,20 @@ public final class Race {
                 () -> lostTo(FormerPrimary.isSilent(s)));
     }
 
+    /** This node leads and considers stepping down. It has lost if another member would win the election that follows. */
+    public static Verdict successor(Situation s) {
+        long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
+        return first(
+                () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
+                        .filter(answer -> others(s).contains(answer.name()) && !answer.writable())
+                        .filter(answer -> Eligibility.objection(Candidate.of(answer), s.cluster(), s.settings())
+                                .isEmpty())
+                        .filter(answer -> Votes.wouldElect(s, answer))
+                        .findFirst()
+                        .map(answer -> answer.name() + " can lead")),
+                () -> unanswered(s, since, Duration.ofMillis(200)));
+    }
+
     @SafeVarargs
     private static Verdict first(Supplier<Optional<Verdict>>... questions) {
         for (Supplier<Optional<Verdict>> question : questions) {

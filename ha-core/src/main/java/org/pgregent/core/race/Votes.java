@@ -41,7 +41,8 @@ final class Votes {
     /** Why the members' answers are not enough; empty if they are. */
     static Optional<String> lacking(Situation s) {
         List<NodeName> votes = s.node().peers().answers().stream()
-                .filter(answer -> Race.others(s).contains(answer.name()) && isVote(s, answer))
+                .filter(answer ->
+                        Race.others(s).contains(answer.name()) && isComparable(s) && isVote(s, answer, s.place()))
                 .map(PeerAnswer::name)
                 .toList();
         return s.sync()
@@ -61,13 +62,23 @@ final class Votes {
         return s.syncAdmits(s.me()) || !unrecorded && s.switchPointOfTwin().isEmpty();
     }
 
-    private static boolean isVote(Situation s, PeerAnswer answer) {
+    /** Whether that member would get its votes if this leader released the key. This node votes only if it has not been primary. */
+    static boolean wouldElect(Situation s, PeerAnswer candidate) {
+        Optional<Place> place = Place.of(candidate.timeline(), candidate.position());
+        long votes = s.node().peers().answers().stream()
+                .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, place))
+                .count();
+        boolean mine = s.postgres().standbySignal() && s.syncAdmits(s.me());
+        return votes + (mine ? 1 : 0)
+                >= s.sync().map(sync -> sync.votesNeededBy(candidate.name())).orElse(0);
+    }
+
+    private static boolean isVote(Situation s, PeerAnswer answer, Optional<Place> candidate) {
         return s.syncAdmits(answer.name())
-                && isComparable(s)
                 && !answer.writable()
                 && !answer.abstains()
                 && Place.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
-                        .flatMap(theirs -> s.place().filter(mine -> !theirs.isAheadOf(mine)))
+                        .flatMap(theirs -> candidate.filter(place -> !theirs.isAheadOf(place)))
                         .isPresent();
     }
 

@@ -10,6 +10,8 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
@@ -100,7 +102,7 @@ final class Election {
                     SOON);
         }
         // A node that a person named may race: the others wait for it.
-        if (resting && s.cluster().members().size() > 1 && !s.isAskedToLead()) {
+        if (resting && (anotherIsEligible(s) || justGaveUp(s)) && !s.isAskedToLead()) {
             return s.waitBecause("not racing for leadership: this node gave it up a moment ago", SOON);
         }
         if (!s.leaseHasTime()) {
@@ -125,6 +127,19 @@ final class Election {
                                             .triedGuardAt(s.now().monotonicNanos())));
         }
         return Optional.empty();
+    }
+
+    private static boolean anotherIsEligible(Situation s) {
+        return s.cluster().members().stream()
+                .filter(m -> !m.name().equals(s.me()))
+                .anyMatch(m -> Eligibility.objection(Candidate.of(m), s.cluster(), s.settings())
+                        .isEmpty());
+    }
+
+    /** If no other member can lead, this node tries again after retry_timeout instead of after one ttl. */
+    private static boolean justGaveUp(Situation s) {
+        Duration left = s.now().until(s.memory().race().noRaceUntil().orElseThrow());
+        return s.settings().ttl().minus(left).compareTo(s.settings().retryTimeout()) < 0;
     }
 
     static Optional<Decision> race(Situation s) {

@@ -117,7 +117,7 @@ final class FailsafeLeader {
         boolean storeWorks = s.iLead() && s.lease().trouble().isEmpty();
         if (storeWorks
                 || !failsafe.key().settled()
-                || !s.postgres().isPrimary()
+                || !s.postgres().runsAsPrimary()
                 || s.node().isRunning(TaskKind.STOP)
                 || !failsafe.outage().map(o -> isDue(s, o)).orElse(!s.nobodyLeads())) {
             return Optional.empty();

@@ -2,9 +2,9 @@ package org.pgregent.core.rules;
 
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
@@ -13,11 +13,18 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.TaskView;
+import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.Objection;
 
 /**
  * The leader's part of a switchover or failover by hand: a checkpoint, a fast stop, a wait until another member has the record of
@@ -33,13 +40,18 @@ final class Handover {
     /** Only this node is known to have all WAL, so it is not given up after one failed start. */
     private static final int STARTS_MAX = 3;
 
+    /** A shutdown checkpoint may take this many minutes. Crash recovery would take at least as long as the rest of it. */
+    private static final int STOPS_MAX = 10;
+
     private Handover() {}
 
     // --- before anything is done -----------------------------------------------------------------------------------
 
     static Optional<Decision> requested(Situation s) {
         Optional<Versioned<FailoverRequest>> asked = s.request();
-        if (!s.isInLeadersRole() || asked.isEmpty()) {
+        boolean primary = s.isInLeadersRole()
+                || s.postgres().rejectsAgent() && s.postgres().runsAsPrimary();
+        if (!primary || asked.isEmpty()) {
             return Optional.empty();
         }
         FailoverRequest request = asked.get().value();
@@ -54,43 +66,121 @@ final class Handover {
         if (candidates.isEmpty()) {
             return clear(s, notPossible(request, "no member that may lead was found"));
         }
-        if (s.isHandingOver(Phase.CHECKPOINT)
+        if (s.isHandingOver(Phase.CONNECT)
+                && s.memory().failure(TaskKind.ASK_UPSTREAM).isPresent()) {
+            return clear(
+                    s,
+                    notPossible(
+                            request,
+                            "no standby could follow the candidate; check its postgresql.connect_address and pg_hba.conf"
+                                    + s.lastFailure(TaskKind.ASK_UPSTREAM)));
+        }
+        // The shutdown checkpoint would fail too, and a switchover must not lose WAL.
+        if (request.isSwitchover()
+                && s.isHandingOver(Phase.CHECKPOINT)
                 && s.memory().failure(TaskKind.CHECKPOINT).isPresent()) {
             return clear(s, request.words() + ": the checkpoint failed" + s.lastFailure(TaskKind.CHECKPOINT));
         }
         if (!fresh(s) || !Successor.haveAnswered(s, candidates)) {
             return ask(s, request, candidates, s.memory());
         }
-        int quorum = s.sync().map(SyncView::quorum).orElse(0);
-        long fit = candidates.stream()
+        int quorum =
+                request.candidate().isEmpty() ? s.sync().map(SyncView::quorum).orElse(0) : 0;
+        List<NodeName> fit = candidates.stream()
                 .filter(name -> Successor.unfit(s, Successor.answer(s, name)).isEmpty())
-                .count();
-        if (request.candidate().isEmpty() && quorum > 0 && fit <= quorum) {
-            return clear(s, notPossible(request, "Quorum requirement %d can not be reached".formatted(quorum)));
+                .toList();
+        Optional<NodeName> ready =
+                fit.stream().filter(name -> Successor.streams(s, name)).findFirst();
+        if (ready.isPresent() && fit.size() > quorum) {
+            return go(s, request, ready.get());
         }
-        List<String> unfit = new ArrayList<>();
-        for (NodeName candidate : candidates) {
-            Optional<String> why = Successor.unfit(s, Successor.answer(s, candidate));
-            if (why.isEmpty() && Successor.streams(s, candidate)) {
-                return go(s, request);
-            }
-            if (why.isEmpty() && isYoung(s)) {
-                return s.thenSoon(
-                        "%s: waiting until %s streams from this primary".formatted(request.words(), candidate),
-                        s.memory(),
-                        Duration.ofMillis(200));
-            }
-            unfit.add(why.orElse("member %s does not stream from this primary".formatted(candidate)));
+        String why = quorum > 0 && fit.size() <= quorum
+                ? "Quorum requirement %d can not be reached".formatted(quorum)
+                : candidates.stream()
+                        .map(name -> Successor.unfit(s, Successor.answer(s, name))
+                                .orElse("member %s does not stream from this primary".formatted(name)))
+                        .collect(Collectors.joining(", "));
+        boolean mayCatchUp = candidates.stream()
+                        .filter(name -> Eligibility.unavailable(Candidate.of(Successor.answer(s, name)))
+                                .isEmpty())
+                        .count()
+                > quorum;
+        if (!mayCatchUp || !isYoung(s)) {
+            return clear(s, notPossible(request, why));
         }
-        return clear(s, notPossible(request, String.join(", ", unfit)));
+        return Successor.wereJustAsked(s)
+                ? s.thenSoon(request.words() + ": waiting, because " + why, s.memory(), SOON)
+                : ask(s, request, candidates, s.memory());
     }
 
+    /** Candidates get some seconds to connect and to catch up, and again after the checkpoint, whose burst of WAL makes them lag. */
     private static boolean isYoung(Situation s) {
-        return s.memory()
-                .handover()
-                .request()
-                .map(r -> s.now().since(r.sinceNanos()).compareTo(Successor.RECEIVER_RETRIES) < 0)
-                .orElse(false);
+        Optional<Long> checkpointed = s.node()
+                .task()
+                .filter(task -> s.isHandingOver(Phase.CHECKPOINT) && task.kind() == TaskKind.CHECKPOINT)
+                .flatMap(TaskView::endedNanos);
+        return checkpointed
+                .or(() -> s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos))
+                .filter(since -> s.now().since(since).compareTo(Successor.RECEIVER_RETRIES) < 0)
+                .isPresent();
+    }
+
+    /** An operator has requested a failover, which may lose WAL, and not a switchover. */
+    static boolean isFailover(Situation s) {
+        return s.order().filter(order -> !order.value().isSwitchover()).isPresent();
+    }
+
+    /** A failover was requested while this leader's PostgreSQL is down, recovers from a crash, or hangs. */
+    static Optional<Decision> withoutPrimary(Situation s) {
+        Optional<Long> broken = s.memory().leader().brokenSince();
+        if (broken.isEmpty()
+                || !isFailover(s)
+                || s.memory().handover().progress().isPresent()
+                || s.node()
+                        .runningTask()
+                        .filter(task -> task.kind() != TaskKind.START_PRIMARY)
+                        .isPresent()) {
+            return Optional.empty();
+        }
+        FailoverRequest request = s.order().orElseThrow().value();
+        List<NodeName> candidates = Successor.candidates(s, request);
+        // One slow answer must not cost the clean shutdown that a running primary would get.
+        boolean mayAnswerSoon = s.postgres().process() == Process.RUNNING
+                && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
+        if (mayAnswerSoon || candidates.isEmpty() || refusal(s, request).isPresent()) {
+            return Optional.empty();
+        }
+        long requested = s.memory().handover().request().orElseThrow().sinceNanos();
+        if (s.node().peers().since(requested, s.now(), s.settings().ttl()).isEmpty()
+                || !Successor.haveAnswered(s, candidates)) {
+            return ask(s, request, candidates, s.memory());
+        }
+        Candidate candidate = Candidate.of(Successor.answer(s, candidates.get(0)));
+        Optional<Objection> objection = Eligibility.unavailable(candidate)
+                .or(() -> Eligibility.misplaced(candidate, s.cluster(), s.settings()));
+        if (objection.isPresent()) {
+            return clear(
+                    s,
+                    notPossible(
+                            request,
+                            "member %s is %s"
+                                    .formatted(candidate.name(), objection.get().ofMember())));
+        }
+        if (s.postgres().isStopped() && !s.busy()) {
+            return releaseForFailover(s);
+        }
+        return s.memory().failure(TaskKind.STOP).isPresent()
+                ? Optional.empty()
+                : s.start(
+                        new Action.StopPostgres(true),
+                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
+    }
+
+    private static Optional<Decision> releaseForFailover(Situation s) {
+        return s.then(
+                new Action.ReleaseLeadership(Optional.empty()),
+                "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
+                s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
     }
 
     /** Its time has come, or was missed; in pause it has to wait. */
@@ -173,7 +263,16 @@ final class Handover {
     }
 
     /** The first checkpoint is written while clients can still write. So the second one, of the shutdown, is short. */
-    private static Optional<Decision> go(Situation s, FailoverRequest request) {
+    private static Optional<Decision> go(Situation s, FailoverRequest request, NodeName candidate) {
+        Optional<Upstream> address = s.cluster().member(candidate).flatMap(MemberView::asUpstream);
+        if (request.isSwitchover()
+                && address.isPresent()
+                && s.memory().handover().progress().isEmpty()) {
+            return s.start(
+                    new Action.AskUpstream(address.get()),
+                    "%s: checking that standbys can connect to %s".formatted(request.words(), candidate),
+                    at(s, Phase.CONNECT).withoutFailure(TaskKind.ASK_UPSTREAM));
+        }
         if (!s.isHandingOver(Phase.CHECKPOINT)) {
             return s.start(
                     new Action.Checkpoint(),
@@ -211,6 +310,13 @@ final class Handover {
             return notStopping(s);
         }
         Optional<Control> end = Successor.end(s, handover);
+        if (end.isEmpty()
+                && !stopping
+                && isFailover(s)
+                && !s.paused()
+                && s.order().orElseThrow().version().equals(handover.get().version())) {
+            return releaseForFailover(s);
+        }
         if (end.isEmpty()) {
             return stopping
                     ? Optional.empty()
@@ -273,9 +379,22 @@ final class Handover {
                             s.memory().with(s.memory().handover().calledOff()),
                             SOON);
         }
-        // PostgreSQL cannot be told to give up a shutdown: it is ended at once and started again.
+        boolean checkpointing = s.postgres()
+                        .control()
+                        .filter(c -> c.state().equals("shutting down"))
+                        .isPresent()
+                && s.memory()
+                        .failure(TaskKind.STOP)
+                        .filter(failure -> failure.times() < STOPS_MAX)
+                        .isPresent();
+        if (checkpointing && !isFailover(s)) {
+            return s.start(new Action.StopPostgres(false), "handing over: waiting for the shutdown checkpoint");
+        }
+        // PostgreSQL cannot be told to give up a shutdown. A switchover starts it again, and a failover goes on.
         return s.start(
-                new Action.StopPostgres(true), "handing over: " + why + ": ending it at once", at(s, Phase.TAKE_BACK));
+                new Action.StopPostgres(true),
+                "handing over: " + why + ": ending it at once",
+                isFailover(s) ? s.memory() : at(s, Phase.TAKE_BACK));
     }
 
     // --- back again ------------------------------------------------------------------------------------------------

@@ -86,7 +86,7 @@ final class LeaderKey {
         }
         return s.isInLeadersRole()
                 ? "no action. I am (%s), the leader with the lock".formatted(s.me())
-                : "updated leader lock while PostgreSQL is not yet primary";
+                : "updated leader lock while PostgreSQL is not known to be primary";
     }
 
     private static Optional<StatusUpdate> status(Situation s) {
@@ -96,7 +96,13 @@ final class LeaderKey {
         Optional<Lsn> optime = s.postgres().wal().written();
         Map<String, Lsn> slots = new LinkedHashMap<>();
         SortedSet<String> retain = new TreeSet<>();
-        if (s.settings().useSlots()) {
+        if (s.postgres().rejectsAgent()) {
+            // The slots cannot be read now, so they stay as last published.
+            s.cluster().status().map(Versioned::value).ifPresent(last -> {
+                slots.putAll(last.slots());
+                retain.addAll(last.retainSlots());
+            });
+        } else if (s.settings().useSlots()) {
             SortedSet<String> permanent = s.settings().permanentSlots().physical();
             SortedSet<String> published = new TreeSet<>(permanent);
             if (!s.settings().memberSlotsTtl().isZero()) {

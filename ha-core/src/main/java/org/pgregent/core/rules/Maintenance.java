@@ -13,6 +13,8 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PostgresView.Probe;
+import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskKind;
@@ -30,7 +32,7 @@ final class Maintenance {
         return applied
                         || isInAnUnsupportedMode(s)
                         || s.backingOff(TaskKind.APPLY_CONFIGURATION)
-                        || s.postgres().role().isEmpty()
+                        || s.postgres().role().isEmpty() && !s.postgres().rejectsAgent()
                         || s.cluster().config().isEmpty()
                 ? Optional.empty()
                 : s.start(
@@ -46,7 +48,7 @@ final class Maintenance {
     }
 
     static Optional<Decision> slots(Situation s) {
-        if (s.postgres().role().isEmpty() || s.cluster().config().isEmpty()) {
+        if (s.postgres().probe() != Probe.ANSWERED || s.cluster().config().isEmpty()) {
             return Optional.empty();
         }
         SlotPlan plan = s.settings().useSlots() ? plan(s) : leftovers(s);
@@ -179,6 +181,13 @@ final class Maintenance {
         }
         wanted.remove(s.me().slotName());
         return wanted;
+    }
+
+    static Optional<Decision> cannotQuery(Situation s) {
+        return s.postgres().process() == Process.RUNNING && s.postgres().probe() != Probe.ANSWERED
+                ? s.waitBecause("PostgreSQL is running, but the agent cannot query it"
+                        + s.postgres().trouble().map(why -> ": " + why).orElse(""))
+                : Optional.empty();
     }
 
     static Optional<Decision> nothing(Situation s) {

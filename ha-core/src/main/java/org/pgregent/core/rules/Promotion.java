@@ -10,6 +10,7 @@ import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 
@@ -193,7 +194,14 @@ final class Promotion {
                 .map(c ->
                         s.postgres().wal().timeline().map(c.timeline()::equals).orElse(true))
                 .orElse(true);
-        if (!told && !s.busy() && !s.backingOff(TaskKind.CHECKPOINT)) {
+        // Without a login the task ends without a checkpoint, and must not be repeated in every cycle.
+        boolean justTried = s.node()
+                .task()
+                .filter(t -> t.kind() == TaskKind.CHECKPOINT && t.phase() == TaskView.Phase.DONE)
+                .flatMap(TaskView::endedNanos)
+                .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
+                .isPresent();
+        if (!told && !justTried && !s.busy() && !s.backingOff(TaskKind.CHECKPOINT)) {
             return s.start(
                     new Action.Checkpoint(),
                     "promoted: writing a checkpoint, so that others can compare with this timeline"

@@ -36,6 +36,9 @@ final class Remedies {
     static final String DIVERGED =
             "Unless you can remove that cause, replace this node's data with 'regentctl reinit'. Copy it first if it may have commits that the leader lacks.";
 
+    static final String QUERY =
+            "Check postgresql.authentication.superuser, pg_hba.conf and max_connections; 'regentctl reload' makes the agent use a changed password. Until then it does not manage slots and synchronous standbys.";
+
     static final String FAILSAFE =
             "Start a member of the /failsafe key. If the former primary is certainly down, you can delete that key instead.";
 

@@ -2,9 +2,11 @@ package org.pgregent.core.rules;
 
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.LeaderMemory;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
@@ -17,9 +19,6 @@ import org.pgregent.core.model.Timeline;
  * key.
  */
 final class RestartAsLeader {
-
-    /** For how long a replica that won the race may be silent before its promotion. */
-    private static final Duration NOT_YET_PRIMARY = Duration.ofSeconds(10);
 
     private RestartAsLeader() {}
 
@@ -37,8 +36,7 @@ final class RestartAsLeader {
         Duration down =
                 s.now().since(s.memory().leader().brokenSince().orElse(s.now().monotonicNanos()));
         Duration limit = s.settings().primaryStartTimeout();
-        boolean othersThere = s.cluster().members().size() > 1
-                && s.sync().map(sync -> !sync.voters().isEmpty()).orElse(true);
+
         if (s.postgres().process() == Process.STARTING) {
             return leaderStarting(s, limit.minus(down));
         }
@@ -54,13 +52,16 @@ final class RestartAsLeader {
                 // took since.
                 .filter(kind -> kind != TaskKind.PROMOTE || !wasPrimary(s))
                 .findFirst();
-        if (othersThere && failed.isPresent() || late && someoneMayTakeOver(s)) {
-            return s.then(
-                    new Action.ReleaseLeadership(Fencing.lastPosition(s)),
-                    failed.map(kind -> leftBecause(s, kind)).orElse("Primary crashed. Failing over."),
-                    giveUp(s));
+        if (failed.isEmpty() && !late) {
+            return startAgain(s);
         }
-        return startAgain(s);
+        return Successor.ifOneCanLead(
+                        s,
+                        () -> s.then(
+                                new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                                failed.map(kind -> leftBecause(s, kind)).orElse("Primary crashed. Failing over."),
+                                giveUp(s)))
+                .or(() -> startAgain(s));
     }
 
     /**
@@ -71,13 +72,15 @@ final class RestartAsLeader {
         boolean killed = s.postgres().process() != Process.STOPPED
                 && s.memory().failure(TaskKind.STOP).isPresent()
                 && isSilentForLong(s);
-        return s.memory().leader().letsLeaseEnd() || killed && anotherAnswers(s)
-                ? s.thenSoon(
-                        "PostgreSQL does not answer and does not end, as with a dead disk: not renewing the lease, so that another member can lead"
-                                + s.lastFailure(TaskKind.STOP),
-                        s.memory().with(s.memory().leader().lettingLeaseEnd()),
-                        Duration.ofSeconds(1))
-                : Optional.empty();
+        Supplier<Optional<Decision>> letLeaseEnd = () -> s.thenSoon(
+                "PostgreSQL does not answer and does not end, as with a dead disk: not renewing the lease, so that another member can lead"
+                        + s.lastFailure(TaskKind.STOP),
+                s.memory().with(s.memory().leader().lettingLeaseEnd()),
+                Duration.ofSeconds(1));
+        if (s.memory().leader().letsLeaseEnd()) {
+            return letLeaseEnd.get();
+        }
+        return killed ? Successor.ifOneCanLead(s, letLeaseEnd) : Optional.empty();
     }
 
     private static Duration silence(Situation s) {
@@ -89,35 +92,24 @@ final class RestartAsLeader {
                 && silence(s).compareTo(s.settings().ttl()) > 0;
     }
 
-    private static boolean anotherAnswers(Situation s) {
-        return s.cluster().members().stream()
-                .anyMatch(m -> !m.name().equals(s.me())
-                        && m.isRunning()
-                        && m.position().isPresent()
-                        && !m.tags().noFailover()
-                        && s.syncAdmits(m.name()));
-    }
-
-    /**
-     * PostgreSQL runs and does not answer its agent, for example because the password was changed. Then the members' agents may
-     * have the same trouble.
-     */
+    /** PostgreSQL runs, but shows no sign of life: see {@link LeaderMemory#brokenSince}. */
     private static Optional<Decision> silent(Situation s) {
         boolean neverWrote = s.postgres().standbySignal() && !s.node().promotionAsked();
-        if (s.postgres().role().isEmpty()
-                && neverWrote
-                && anotherAnswers(s)
-                && silence(s).compareTo(NOT_YET_PRIMARY) > 0) {
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
-                    "released the leader key: PostgreSQL does not answer, and was not yet asked to promote",
-                    giveUp(s));
+        if (neverWrote && silence(s).compareTo(s.settings().retryTimeout()) > 0) {
+            return Successor.ifOneCanLead(
+                    s,
+                    () -> s.then(
+                            new Action.ReleaseLeadership(Optional.empty()),
+                            "released the leader key: PostgreSQL does not answer, and was not yet asked to promote",
+                            giveUp(s)));
         }
-        return s.postgres().role().isEmpty() && isSilentForLong(s) && anotherAnswers(s)
-                ? s.start(
-                        new Action.StopPostgres(true),
-                        "PostgreSQL has not answered its agent for %d s, longer than primary_start_timeout, and another member's does: stopping it"
-                                .formatted(silence(s).toSeconds()))
+        return isSilentForLong(s)
+                ? Successor.ifOneCanLead(
+                        s,
+                        () -> s.start(
+                                new Action.StopPostgres(true),
+                                "PostgreSQL has not answered or sent WAL for %d s, longer than primary_start_timeout, and another member can lead: stopping it"
+                                        .formatted(silence(s).toSeconds())))
                 : Optional.empty();
     }
 
@@ -163,17 +155,12 @@ final class RestartAsLeader {
                     "PostgreSQL is still starting up, %d seconds until timeout".formatted(left.toSeconds()),
                     RunningTask.SOON);
         }
-        return someoneMayTakeOver(s)
-                ? s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout")
-                : s.waitBecause(
+        return Successor.ifOneCanLead(
+                        s,
+                        () -> s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout"))
+                .or(() -> s.waitBecause(
                         "primary start has timed out, but continuing to wait because failover is not possible",
-                        RunningTask.SOON);
-    }
-
-    private static boolean someoneMayTakeOver(Situation s) {
-        return s.cluster().members().stream()
-                .anyMatch(m ->
-                        !m.name().equals(s.me()) && m.isRunning() && !m.tags().noFailover() && s.syncAdmits(m.name()));
+                        RunningTask.SOON));
     }
 
     private static String leftBecause(Situation s, TaskKind failed) {

@@ -81,6 +81,10 @@ public final class RuleBook {
                     rule("a failed bootstrap is undone", Bootstrap::undo),
                     rule("reinitialize is called off if the leader is gone", FreshCopy::calledOff),
                     rule("a restart was ordered", Restarts::ordered),
+                    rule(
+                                    "a failover was requested while the leader takes no writes: hand over at once",
+                                    Handover::withoutPrimary)
+                            .notInPause(),
                     rule("while a task runs, wait for it", RunningTask::inProgress)),
             chapter(
                     "The data folder",
@@ -113,6 +117,10 @@ public final class RuleBook {
                     rule("a hand-over failed: start as primary again", Handover::takenBack),
                     rule("after a hand-over, wait a moment for the next leader", Handover::handedOver),
                     rule("in pause a stopped PostgreSQL stays stopped", Recovery::stoppedInPause),
+                    rule(
+                                    "a shutdown that the agent did not request is finished with a fast stop",
+                                    Shutdown::begunElsewhere)
+                            .notInPause(),
                     rule(
                                     "the leader's PostgreSQL is down or silent: restart it, or give up the lead",
                                     RestartAsLeader::comeBack)
@@ -172,6 +180,8 @@ public final class RuleBook {
                     rule("a scheduled switchover is waited for", Handover::awaiting),
                     rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby)
                             .withRemedy(Remedies.STRICT),
+                    rule("the agent cannot query a running PostgreSQL: it says so", Maintenance::cannotQuery)
+                            .withRemedy(Remedies.QUERY),
                     rule("nothing to do", Maintenance::nothing)));
 
     /** All of them, each with its chapter's condition. */

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -56,15 +57,23 @@ final class RunningTask {
                         .map(since ->
                                 s.now().since(since).compareTo(s.settings().primaryStartTimeout()) > 0)
                         .orElse(false);
-        if (lateStart && s.cluster().members().size() > 1) {
-            return s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout");
+        Optional<Decision> cancelled = lateStart
+                ? Successor.ifOneCanLead(
+                        s, () -> s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout"))
+                : Optional.empty();
+        if (cancelled.isPresent()) {
+            return cancelled;
         }
         // A disk that hangs holds up such a task. The leader key must not stay here for that if PostgreSQL is gone.
         boolean hangs = s.iLead()
                 && s.postgres().role().isEmpty()
                 && task.kind().leavesItRunning()
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        return hangs ? Optional.empty() : s.waitBecause(task.kind().words() + " in progress", SOON);
+        // An operator who requests a failover does not want to wait for a checkpoint that hangs.
+        boolean inTheWay = s.isHandingOver(Phase.CHECKPOINT)
+                && Handover.isFailover(s)
+                && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
+        return hangs || inTheWay ? Optional.empty() : s.waitBecause(task.kind().words() + " in progress", SOON);
     }
 
     /** The command before_stop may take minutes. In that time this node may become primary, or be needed in a race. */

@@ -15,6 +15,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
+import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.TaskKind;
 
 /**
@@ -59,6 +60,16 @@ final class Shutdown {
                         new Action.ReleaseLeadership(Fencing.lastPosition(s)),
                         "ending: PostgreSQL is stopped, releasing the leader key")
                 : s.then(new Action.End(0, "PostgreSQL is stopped, this agent ends"), "ending: PostgreSQL is stopped");
+    }
+
+    /** A plain kill of the postmaster begins a smart shutdown, which refuses new sessions for as long as any old one lasts. */
+    static Optional<Decision> begunElsewhere(Situation s) {
+        return s.postgres().probe() == Probe.SHUTTING_DOWN
+                        && s.memory().failure(TaskKind.STOP).isEmpty()
+                ? s.start(
+                        new Action.StopPostgres(false),
+                        "PostgreSQL is shutting down without a request of the agent: finishing with a fast stop")
+                : Optional.empty();
     }
 
     /** The store is often back in a moment. Then the next leader need not wait for the end of the lease. */

@@ -3,6 +3,7 @@ package org.pgregent.core.rules;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
@@ -16,6 +17,8 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
+import org.pgregent.core.race.Race;
+import org.pgregent.core.race.Verdict;
 
 /** Which members could take over from this leader, and which have all its WAL. For a switchover and for a clean end. */
 final class Successor {
@@ -52,6 +55,19 @@ final class Successor {
                 .toList();
     }
 
+    /** Steps down only if another member can lead, and queries the members first. Empty if none can. */
+    static Optional<Decision> ifOneCanLead(Situation s, Supplier<Optional<Decision>> stepDown) {
+        Verdict verdict = Race.successor(s);
+        if (verdict instanceof Verdict.Ask ask) {
+            return s.then(
+                    new Action.AskPeers(ask.members()),
+                    "checking whether another member can lead: asking " + ask.members());
+        } else if (verdict instanceof Verdict.Wait wait) {
+            return s.waitBecause("checking whether another member can lead: " + wait.reason(), wait.atMost());
+        }
+        return verdict instanceof Verdict.Lost ? stepDown.get() : Optional.empty();
+    }
+
     static boolean haveAnswered(Situation s, List<NodeName> candidates) {
         return s.node().peers().answers().stream()
                 .map(PeerAnswer::name)
@@ -85,7 +101,7 @@ final class Successor {
         if (peer.writable()) {
             return Optional.of("member %s is a primary itself".formatted(peer.name()));
         }
-        if (!peer.timeline().equals(s.postgres().wal().timeline())) {
+        if (!peer.timeline().equals(s.postgres().wal().timeline().or(peer::timeline))) {
             return Optional.of("member %s is on timeline %s"
                     .formatted(
                             peer.name(), peer.timeline().map(Object::toString).orElse("unknown")));
@@ -101,9 +117,10 @@ final class Successor {
                         "Member %s exceeds maximum replication lag: it is %s".formatted(peer.name(), lag.ofMember()));
     }
 
-    /** By pg_stat_replication. One that streams from another replica is not in there. */
+    /** By pg_stat_replication, if the agent can read that. One that streams from another replica is not in there. */
     static boolean streams(Situation s, NodeName name) {
-        return s.postgres().replicas().stream()
+        return s.postgres().rejectsAgent()
+                || s.postgres().replicas().stream()
                         .anyMatch(r -> r.applicationName().equals(name.value())
                                 && r.state().equals("streaming"))
                 || s.cluster()

@@ -8,6 +8,7 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.SyncMemory;
 import org.pgregent.core.decide.SyncMemory.Phase;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncSettings;
@@ -147,7 +148,20 @@ final class SyncLeader {
         if (!s.memory().sync().isSettled(s)) {
             return write(s, sync, "an earlier write of the key sync must not take effect later");
         }
-        return endForeign(s).or(() -> nextStep(s, sync, names));
+        // Without pg_stat_replication all standbys look absent. The names stay for as long as their members are well.
+        boolean unchanged = s.postgres().rejectsAgent()
+                && !names.isEmpty()
+                && names.standbys().stream().allMatch(name -> reports(s, name, Lsn.ZERO));
+        return unchanged ? Optional.empty() : endForeign(s).or(() -> nextStep(s, sync, names));
+    }
+
+    /** By its member key, that standby runs on this primary's timeline and has the WAL up to this position. */
+    private static boolean reports(Situation s, String standby, Lsn position) {
+        return s.cluster().members().stream()
+                .filter(m -> m.name().value().equals(standby) && m.isRunning())
+                .filter(m -> m.timeline().equals(s.postgres().wal().timeline()))
+                .anyMatch(
+                        m -> m.position().filter(own -> !position.isAfter(own)).isPresent());
     }
 
     private static Optional<Decision> endForeign(Situation s) {
@@ -248,7 +262,13 @@ final class SyncLeader {
         }
         StandbyNames names = s.postgres().sync().names();
         List<String> ready = names.standbys().stream()
-                .filter(s.memory().sync().caughtUp(s)::contains)
+                .filter(name -> s.postgres().rejectsAgent()
+                        ? s.postgres()
+                                .wal()
+                                .written()
+                                .filter(end -> reports(s, name, end))
+                                .isPresent()
+                        : s.memory().sync().caughtUp(s).contains(name))
                 .toList();
         return !names.isEmpty() && ready.size() >= names.count()
                 ? s.start(new Action.AdmitClients(), "admitting clients: all WAL of this primary is on " + ready)

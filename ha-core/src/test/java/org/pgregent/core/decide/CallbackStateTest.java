@@ -127,6 +127,7 @@ class CallbackStateTest {
                 : new PostgresView(
                         stopped.dataDir(),
                         Process.RUNNING,
+                        PostgresView.Probe.ANSWERED,
                         Optional.of(look.startsWith("P") ? Role.PRIMARY : Role.REPLICA),
                         look.startsWith("R"),
                         Optional.of(look.substring(1)),

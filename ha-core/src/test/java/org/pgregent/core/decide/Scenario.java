@@ -59,6 +59,8 @@ import org.pgregent.core.model.Versioned;
  * node … tl=2 fork=70                                 (where it left timeline 1; by history=1 the cluster did at 50)
  * node replica short                                  (replay has paused: the primary has a higher max_connections)
  * node replica replay-paused                          (by an operator)
+ * node running rejects                                (rejects the agent's login; node starting shutting-down: a smart shutdown)
+ * memory … broken=400s standbysAt=90                  (no sign of life since then; the members' position at the last decision)
  * node … started=-60s pending order=restart/role:replica
  * node … task=STOP/DONE since=20s                     (without a phase the task is running)
  * memory … unseen=25s away back=2s decided=100 onceMore
@@ -402,6 +404,11 @@ final class Scenario {
         return new PostgresView(
                 dir,
                 process,
+                node.has("rejects")
+                        ? PostgresView.Probe.REJECTED
+                        : node.has("shutting-down")
+                                ? PostgresView.Probe.SHUTTING_DOWN
+                                : primary || replica ? PostgresView.Probe.ANSWERED : PostgresView.Probe.NO_ANSWER,
                 primary
                         ? Optional.of(org.pgregent.core.model.Role.PRIMARY)
                         : replica ? Optional.of(org.pgregent.core.model.Role.REPLICA) : Optional.empty(),
@@ -583,6 +590,7 @@ final class Scenario {
                 Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())),
                 false,
                 ago("broken"),
+                new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
                 false,
                 memory.has("ledBefore"),
                 new TreeMap<>());

@@ -128,8 +128,7 @@ final class Faults {
         switch (fault) {
             case AGENT_CRASH -> promoting().ifPresentOrElse(this::crashBriefly, () -> crash(victim));
             case POSTGRES_CRASH -> crashPostgres(victim);
-            case POSTGRES_SILENT ->
-                say(victim, "PostgreSQL does not answer the agent", () -> victim.postgres().silentUntil = until);
+            case POSTGRES_SILENT -> failQueries(victim, until);
             case SUBTRANSACTIONS -> subtransactions(node);
             case LONG_RECOVERY -> {
                 victim.postgres().recoveryNanos = 60 * SECOND + chance.nextLong(300 * SECOND);
@@ -222,6 +221,25 @@ final class Faults {
             if (away > 0 || chance.nextBoolean()) {
                 long until = cluster.scheduler().now() + (away > 0 ? away : duration());
                 cut(node.index(), cluster.network().store(), node.name(), "the store", until);
+            }
+        }
+    }
+
+    private void failQueries(SimNode node, long until) {
+        PgServer pg = node.postgres();
+        switch (chance.nextInt(5)) {
+            case 0, 1 -> say(node, "PostgreSQL does not answer the agent", () -> pg.silentUntil = until);
+            case 2 -> say(node, "checkpoints fail", () -> pg.checkpointsFailUntil = until);
+            default -> {
+                // A wrong password often lasts for longer than primary_start_timeout.
+                pg.rejectsUntil = Math.max(pg.rejectsUntil, until + (chance.nextBoolean() ? 120 * SECOND : 0));
+                pg.admitsReplication = chance.nextBoolean();
+                cluster.liveness().disturbedUntil(pg.rejectsUntil);
+                cluster.trace()
+                        .add(
+                                node.name(),
+                                "FAULT PostgreSQL rejects the agent"
+                                        + (pg.admitsReplication ? "" : " and its replication connections"));
             }
         }
     }

@@ -42,6 +42,9 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String SILENT_IS_REPLACED = "a-silent-synchronous-standby-is-replaced";
     static final String STRICT_ON_TWO = "strict-mode-shows-only-what-two-nodes-have";
 
+    static final String LEFT_RUNNING = "a-primary-that-serves-clients-is-left-running";
+    static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
+
     static List<Invariant> all() {
         return List.of(
                 new Invariant(ONE_PRIMARY, Invariant::twoPrimaries),

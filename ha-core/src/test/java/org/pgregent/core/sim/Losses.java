@@ -38,7 +38,11 @@ final class Losses {
     /** Empty after the store has lost its data: then the replicas can only be compared with each other. */
     void leaderKeyTaken() {
         ranOut = cluster.store().leaderRanOut();
-        published = cluster.store()
+        published = optime(cluster);
+    }
+
+    static Optional<Long> optime(SimCluster cluster) {
+        return cluster.store()
                 .text(SimCluster.BASE + "/status")
                 .map(OPTIME::matcher)
                 .filter(Matcher::find)

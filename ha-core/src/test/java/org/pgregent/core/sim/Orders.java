@@ -242,7 +242,7 @@ final class Orders {
             boolean there = other.name().equals(candidate.get())
                     && !other.isForbidden()
                     && !pg.isUnreadable()
-                    && cluster.scheduler().now() - pg.silentUntil > SETTLED
+                    && cluster.scheduler().now() - Math.max(pg.silentUntil, pg.rejectsUntil) > SETTLED
                     && other.upNanos() > SETTLED
                     && pg.isReplica()
                     && cluster.scheduler().now() - pg.startedAt > SETTLED

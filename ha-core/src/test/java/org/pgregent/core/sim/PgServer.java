@@ -52,6 +52,7 @@ final class PgServer {
     boolean promoting;
     long postmaster;
     long startedAt;
+    long openedAt;
     long diskFullUntil;
     long slowUntil;
     boolean archiverIsIdle;
@@ -70,6 +71,15 @@ final class PgServer {
 
     /** A crashed primary was started as a standby without an upstream. */
     boolean startedAloneAfterCrash;
+
+    /** Until then PostgreSQL rejects the agent's login. */
+    long rejectsUntil;
+
+    /** Whether the agent can open a replication connection meanwhile. */
+    boolean admitsReplication;
+
+    /** Until then every checkpoint fails, as after the loss of a tablespace. */
+    long checkpointsFailUntil;
 
     /** How long a promotion has to replay WAL, at least. */
     long backlogNanos;
@@ -135,7 +145,19 @@ final class PgServer {
     }
 
     boolean isSilent() {
-        return hasDeadDisk || silentUntil > scheduler.now();
+        return hasDeadDisk || silentUntil > scheduler.now() || rejectsUntil > scheduler.now();
+    }
+
+    boolean rejectsAgent() {
+        return state == State.RUNNING
+                && !hasDeadDisk
+                && silentUntil <= scheduler.now()
+                && rejectsUntil > scheduler.now();
+    }
+
+    /** The agent learns role, timeline and position. */
+    boolean reportsPosition() {
+        return state == State.RUNNING && (!isSilent() || rejectsAgent() && admitsReplication);
     }
 
     /** A standby has confirmed that it has all WAL up to {@code lsn}. */
@@ -286,6 +308,7 @@ final class PgServer {
     }
 
     private void started(boolean asPrimary) {
+        openedAt = scheduler.now();
         if (asPrimary) {
             state = State.RUNNING;
             wal = new Point(
@@ -387,7 +410,8 @@ final class PgServer {
                 && role.equals(Optional.of(Role.PRIMARY))
                 && cluster.chance().nextInt(4) == 0
                 && !archiverIsIdle;
-        later(took, archives ? this::archive : () -> ended(fast && wasRunning, "stopped"));
+        boolean clean = fast && wasRunning && checkpointsFailUntil <= scheduler.now();
+        later(took, archives && clean ? this::archive : () -> ended(clean, "stopped"));
     }
 
     /**

@@ -203,6 +203,11 @@ final class PgSync {
         }
         int waiting = answers && pg.acceptsWrites() && acknowledged() < pg.wal.lsn() ? 1 : 0;
         return new SyncState(
-                answers ? shown : StandbyNames.NONE, senders, waiting, clientsHeld, freshCopy, seemsToReplay());
+                pg.reportsPosition() ? shown : StandbyNames.NONE,
+                senders,
+                waiting,
+                clientsHeld,
+                freshCopy,
+                seemsToReplay() || pg.rejectsAgent() && pg.isReplica());
     }
 }

@@ -10,6 +10,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.HistoryLine;
+import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.PostgresView.Slot;
@@ -28,12 +29,13 @@ final class PgViews {
         PgServer pg = node.postgres();
         boolean running = pg.state == State.RUNNING;
         boolean answers = running && !pg.isSilent();
-        Optional<Role> role = answers ? pg.role : Optional.empty();
+        Optional<Role> role = pg.reportsPosition() ? pg.role : Optional.empty();
         boolean seen = pg.isAlive() && !(pg.looksStoppedTooEarly && pg.state == State.STOPPING);
         Process process = running ? Process.RUNNING : seen ? Process.STARTING : Process.STOPPED;
         return new PostgresView(
                 pg.isUnreadable() ? DataDir.INACCESSIBLE : pg.folder,
                 process,
+                answers ? Probe.ANSWERED : pg.rejectsAgent() ? Probe.REJECTED : Probe.NO_ANSWER,
                 role,
                 pg.standbySignal,
                 seen ? Optional.of("postmaster-" + pg.postmaster) : Optional.empty(),

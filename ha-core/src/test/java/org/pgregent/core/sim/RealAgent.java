@@ -8,8 +8,11 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.OrderBoard;
 import org.pgregent.core.agent.Ports;
+import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.Now;
 import org.pgregent.core.port.Failsafe;
 
 /** Runs the agent from {@code core.agent}. */
@@ -67,6 +70,34 @@ class RealAgent implements SimAgent {
                                                 .orElse(true)
                                         && !m.tags().noFailover()))
                 .orElse(false);
+    }
+
+    @Override
+    public Optional<Action> voluntaryAction() {
+        return agent.statusBoard().last().filter(RealAgent::isVoluntary).map(pass -> pass.decision()
+                .action());
+    }
+
+    private static boolean isVoluntary(StatusBoard.Pass pass) {
+        Situation s = new Situation(
+                pass.cluster(),
+                pass.node(),
+                pass.settings(),
+                new Now(pass.atNanos(), pass.wall(), 0),
+                pass.decision().memory());
+        boolean requested = s.node().shutdownRequested()
+                || s.request().isPresent()
+                || s.memory().handover().progress().isPresent()
+                || s.paused()
+                || !s.settings().unsupported().isEmpty();
+        boolean fenced = !s.iLead()
+                || s.mayNotWrite()
+                || s.memory().fencing().mustStop()
+                || !s.node().guard().allowsLeading()
+                || s.node().promotionAsked()
+                || s.systemIdMismatch()
+                || s.anotherBeganThePresentTimeline();
+        return !requested && !fenced;
     }
 
     @Override

@@ -33,6 +33,47 @@ final class RuleMutants {
     private static List<Mutant> rules() {
         return List.of(
                 Mutant.agent(
+                        "stops-a-primary-that-rejects-it",
+                        Invariant.LEFT_RUNNING,
+                        "a primary that rejects the agent's login counts as hanging",
+                        (local, p) -> new RealAgent(AgentTrials.withRules(
+                                local,
+                                p,
+                                before(Rule.rule(
+                                        "stop what cannot be queried",
+                                        s -> s.iLead()
+                                                        && !s.busy()
+                                                        && s.postgres().rejectsAgent()
+                                                        && s.postgres().role().isEmpty()
+                                                ? s.start(new Action.StopPostgres(true), "PostgreSQL does not answer")
+                                                : Optional.empty()))))),
+                Mutant.agent(
+                        "steps-down-for-nobody",
+                        Invariant.ONLY_FOR_A_SUCCESSOR,
+                        "after a crash the key is released for any running member, however far it lags",
+                        (local, p) -> new RealAgent(AgentTrials.withRules(
+                                local,
+                                p,
+                                before(Rule.rule(
+                                        "release after a crash",
+                                        s -> s.iLead()
+                                                        && !s.busy()
+                                                        && s.postgres().isStopped()
+                                                        && s.postgres()
+                                                                .control()
+                                                                .filter(PostgresView.Control::crashedAsPrimary)
+                                                                .isPresent()
+                                                        && s.cluster().members().stream()
+                                                                .anyMatch(
+                                                                        m -> !m.name()
+                                                                                        .equals(s.me())
+                                                                                && m.isRunning())
+                                                ? s.then(
+                                                        new Action.ReleaseLeadership(Optional.empty()),
+                                                        "Primary crashed. Failing over.",
+                                                        s.lettingOthersRace())
+                                                : Optional.empty()))))),
+                Mutant.agent(
                         "never-stops-by-itself",
                         Invariant.AGENT_BEFORE_GUARD,
                         "no rule for a lease that ends",

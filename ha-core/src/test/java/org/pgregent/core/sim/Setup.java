@@ -294,7 +294,8 @@ record Setup(
         all.put("ttl", (int) ttl.toSeconds());
         all.put("loop_wait", (int) loopWait.toSeconds());
         all.put("retry_timeout", (int) retryTimeout.toSeconds());
-        all.put("primary_start_timeout", PRIMARY_START_TIMEOUT);
+        // With 0 a crash causes a failover at once, which may lose writes.
+        all.put("primary_start_timeout", seed % 5 == 2 && !isOrderly() ? 0 : PRIMARY_START_TIMEOUT);
         all.put("maximum_lag_on_failover", MAXIMUM_LAG);
         all.put("check_timeline", true);
         if (failsafeMode()) {

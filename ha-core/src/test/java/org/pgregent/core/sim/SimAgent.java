@@ -6,6 +6,7 @@ import java.util.function.Consumer;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.OrderBoard;
 import org.pgregent.core.agent.Ports;
+import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.NodeOrder;
 import org.pgregent.core.port.Failsafe;
 
@@ -53,6 +54,11 @@ interface SimAgent {
     /** Whether it was asked to end while another member could lead. */
     default boolean endsAmongOthers() {
         return false;
+    }
+
+    /** The action of its last decision, if it led with a valid lease and a guard, and no operator had asked for anything. */
+    default Optional<Action> voluntaryAction() {
+        return Optional.empty();
     }
 
     /** Makes a node's agent. A new one is made for each start. */

@@ -211,6 +211,7 @@ final class SimNode {
             Duration sleep = mine.step();
             passBegan = Long.MAX_VALUE;
             tell(mine.sentence());
+            mine.voluntaryAction().ifPresent(action -> Availability.check(this, action));
             mine.rule().ifPresent(cluster.rulesThatDecided()::add);
             cluster.decisions().add(name(), mine.action());
             if (!poked && mine.ended().isEmpty()) {
@@ -317,6 +318,8 @@ final class SimNode {
         postgres.slowUntil = 0;
         postgres.slowPromoteUntil = 0;
         postgres.silentUntil = 0;
+        postgres.rejectsUntil = 0;
+        postgres.checkpointsFailUntil = 0;
         postgres.unreadableUntil = 0;
         postgres.recoveryNanos = 0;
         mayRestart = true;

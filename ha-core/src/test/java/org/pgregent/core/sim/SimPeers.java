@@ -75,7 +75,7 @@ final class SimPeers extends SimPort implements Peers {
             return PeerAnswer.down(other.localName());
         }
         // As over HTTP, an answer without a WAL position counts as no answer.
-        if (pg.state != State.RUNNING || pg.role.isEmpty() || pg.isSilent()) {
+        if (pg.role.isEmpty() || !pg.reportsPosition()) {
             return PeerAnswer.unreachable(other.localName());
         }
         return new PeerAnswer(

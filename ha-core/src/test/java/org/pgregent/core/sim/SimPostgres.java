@@ -38,7 +38,7 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public PostgresView observe(Duration timeout) {
         SimThread thread = enter("observe", 4 * MILLI);
-        if (pg.isSilent()) {
+        if (pg.isSilent() && !pg.rejectsAgent()) {
             thread.sleep(Math.min(QUESTION, timeout.toNanos()));
         }
         PostgresView view = PgViews.of(node, configuration);
@@ -133,7 +133,6 @@ final class SimPostgres extends SimPort implements Postgres {
         if (!pg.isReplica()) {
             throw new PostgresException("no running standby to promote");
         }
-        requireAnswer(thread);
         pg.promote(next.number());
         long postmaster = pg.postmaster;
         Duration patience = pg.standsStill ? standstill : Duration.ofDays(1);
@@ -170,6 +169,12 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
         SimThread thread = enter("checkpoint", 30 * MILLI);
+        if (pg.rejectsAgent()) {
+            return;
+        }
+        if (pg.checkpointsFailUntil > scheduler.now()) {
+            throw new PostgresException("checkpoint request failed");
+        }
         work(
                 thread,
                 "checkpoint",

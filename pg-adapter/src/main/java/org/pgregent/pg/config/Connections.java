@@ -34,7 +34,9 @@ public final class Connections {
 
     private static final String QUIET =
             "-c search_path=pg_catalog -c pg_stat_statements.track=none -c synchronous_commit=local"
-                    + " -c statement_timeout=";
+                    // A standby cannot run serializable transactions, and JIT compilation takes longer than any of
+                    // these queries.
+                    + " -c default_transaction_isolation=read\\ committed -c jit=off -c statement_timeout=";
 
     /** libpq's names of connection keys, by pgjdbc's. Those it has no word for are not there. */
     private static final Map<String, String> KEYS = Map.of(
@@ -180,9 +182,9 @@ public final class Connections {
     }
 
     private Connection open(HostPort node, String database, Properties properties) throws SQLException {
-        String host = node.host().contains(":") ? "[" + node.host() + "]" : node.host();
+
         String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
-        return driver.connect("jdbc:postgresql://" + host + ":" + node.port() + "/" + path, properties);
+        return driver.connect("jdbc:postgresql://" + node + "/" + path, properties);
     }
 
     private static Properties properties(Credentials user, String applicationName, Deadline deadline) {

@@ -9,12 +9,17 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Short statements to this node's own server, each work on a connection of its own. */
 public final class LocalSql {
+
+    private static final Logger LOG = LoggerFactory.getLogger(LocalSql.class);
 
     /** No statement here takes longer on a server that is well. */
     private static final Duration SHORT = Duration.ofSeconds(10);
@@ -79,8 +84,20 @@ public final class LocalSql {
         }
     }
 
+    /** Does nothing if no login is possible. A checkpoint that the agent requests only saves time later. */
     public void checkpoint(Deadline deadline) throws PostgresException, InterruptedException {
-        runLong("writing a checkpoint", deadline, statement -> statement.execute("CHECKPOINT"));
+        AtomicBoolean loggedIn = new AtomicBoolean();
+        try {
+            runLong("writing a checkpoint", deadline, statement -> {
+                loggedIn.set(true);
+                return statement.execute("CHECKPOINT");
+            });
+        } catch (PostgresException e) {
+            if (loggedIn.get()) {
+                throw e;
+            }
+            LOG.warn("The checkpoint is left to PostgreSQL, because the agent cannot log in: {}", e.getMessage());
+        }
     }
 
     /** First the flag, then the connection: a thread that opens one in between sees the flag. */

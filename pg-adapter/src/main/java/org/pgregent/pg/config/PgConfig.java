@@ -46,6 +46,11 @@ public record PgConfig(
             require(!host.isEmpty(), "a host must not be empty");
             require(port > 0 && port < 65536, "a port lies between 1 and 65535, not " + port);
         }
+
+        @Override
+        public String toString() {
+            return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
+        }
     }
 
     /**

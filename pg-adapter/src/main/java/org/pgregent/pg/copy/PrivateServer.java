@@ -128,7 +128,8 @@ public final class PrivateServer {
                         "PostgreSQL ended while starting: " + process.log().lastWords());
             }
             PgProbe.Answer answer = probe.look(postmaster.get().id(), major, deadline);
-            if (answer.row().filter(row -> row.role() == Role.PRIMARY).isPresent()) {
+            if (answer.outcome() == PgProbe.Outcome.ANSWERED
+                    && answer.row().orElseThrow().role() == Role.PRIMARY) {
                 return;
             }
             if (answer.outcome() == PgProbe.Outcome.REFUSED) {

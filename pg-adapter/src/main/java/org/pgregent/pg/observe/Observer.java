@@ -12,6 +12,7 @@ import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.PostgresView.PendingRestart;
+import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
@@ -102,7 +103,12 @@ public final class Observer {
         if (leftovers) {
             troubles.add("there is no postmaster, but processes of it live on, or cannot be looked at");
         }
-        Optional<Answer> answer = dataDir == DataDir.PRESENT && postmaster.isPresent()
+        boolean stopping = postmaster.isPresent() && process.announcedState().equals("stopping");
+        if (stopping) {
+            // A smart shutdown waits for all sessions, including the agent's.
+            probe.close();
+        }
+        Optional<Answer> answer = dataDir == DataDir.PRESENT && postmaster.isPresent() && !stopping
                 ? ask(postmaster.get(), deadline, troubles)
                 : Optional.empty();
         Process state = leftovers ? Process.STARTING : stateOf(postmaster, answer);
@@ -111,13 +117,17 @@ public final class Observer {
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
-        ReplayedTimeline.Corrected place = row.map(
-                        seen -> wal(postmaster.orElseThrow().id(), seen, deadline))
+        Probe outcome = stopping ? Probe.SHUTTING_DOWN : outcome(answer, state);
+        boolean answered = outcome == Probe.ANSWERED;
+        ReplayedTimeline.Corrected place = row.map(seen -> answered
+                        ? wal(postmaster.orElseThrow().id(), seen, deadline)
+                        : new ReplayedTimeline.Corrected(seen.wal(), true))
                 .orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true));
         ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE);
         return new PostgresView(
                 dataDir,
                 state,
+                outcome,
                 row.map(ProbeRow::role),
                 files.isStandby(),
                 postmaster.map(ProcFs.Stat::id),
@@ -125,14 +135,14 @@ public final class Observer {
                         ? place.wal().withShortage(shortage(row.orElseThrow(), deadline))
                         : place.wal(),
                 control,
-                row.isPresent() ? files.upstreamOf(row.get().conninfo()) : files.upstream(),
+                answered ? files.upstreamOf(row.orElseThrow().conninfo()) : files.upstream(),
                 row.flatMap(Observer::replicationState),
                 row.map(ProbeRow::replicas).orElse(List.of()),
                 row.map(ProbeRow::slots).orElse(List.of()),
                 row.map(seen -> history(seen, place.wal())).orElse(List.of()),
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
-                row.map(ProbeRow::started),
+                row.flatMap(ProbeRow::started),
                 row.map(seen -> OptionalInt.of(seen.version())).orElse(OptionalInt.empty()),
                 new SyncState(
                         sync.names(),
@@ -197,6 +207,18 @@ public final class Observer {
             troubles.add(e.getMessage());
             return Optional.empty();
         }
+    }
+
+    private static Probe outcome(Optional<Answer> answer, Process state) {
+        if (state != Process.RUNNING) {
+            return Probe.NO_ANSWER;
+        }
+        return switch (answer.orElseThrow().outcome()) {
+            case ANSWERED -> Probe.ANSWERED;
+            case FAILED -> Probe.NO_ANSWER;
+            // NOT_OPEN here means that the server is ready, but listens elsewhere or has lost its socket file.
+            case REFUSED, ERROR, NOT_OPEN -> Probe.REJECTED;
+        };
     }
 
     private Process stateOf(Optional<ProcFs.Stat> postmaster, Optional<Answer> answer) {

@@ -3,6 +3,7 @@ package org.pgregent.pg.observe;
 import java.sql.Array;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.sql.Timestamp;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -19,6 +20,7 @@ import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.GucType;
+import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.PgVersions;
 
 /** What the server tells of itself in one query. */
@@ -28,7 +30,7 @@ public record ProbeRow(
         Optional<String> receiverStatus,
         String conninfo,
         String restoreCommand,
-        Instant started,
+        Optional<Instant> started,
         int version,
         List<Replica> replicas,
         List<Slot> slots,
@@ -67,11 +69,17 @@ public record ProbeRow(
      * <p>A function that fits one role only is called in a CASE that asked for the role before; a promotion in between
      * cannot turn a primary into a standby. A standby has come to the end of its own WAL if it has asked for more, or waits for more; that is
      * looked at before its position.
+     *
+     * <p>The query calls the functions behind the statistics views. The views join pg_authid and pg_database, and would wait for a lock
+     * on these catalogs. A standby holds such a lock until its promotion if the primary died during VACUUM FULL.
      */
     static String sql(int major) {
         String lost = PgVersions.WAL_STATUS_OF_SLOTS.isIn(major) ? "coalesce(wal_status = 'lost', false)" : "false";
         boolean copied = PgVersions.FAILOVER_SLOTS.isIn(major);
         return """
+                WITH activity AS NOT MATERIALIZED (SELECT * FROM pg_stat_get_activity(NULL)),
+                     sender AS (SELECT w.*, a.usesysid, a.application_name, a.client_addr
+                                  FROM pg_stat_get_wal_senders() w JOIN activity a USING (pid))
                 SELECT s.standby,
                        CASE WHEN s.standby THEN NULL ELSE pg_current_wal_flush_lsn() END::text AS written,
                        CASE WHEN s.standby THEN NULL ELSE
@@ -89,23 +97,24 @@ public record ProbeRow(
                        current_setting('synchronous_standby_names') AS standby_names,
                        (SELECT array_agg(ARRAY[pid::text, application_name, slot_name::text, write_lsn::text, flush_lsn::text,
                                                replay_lsn::text])
-                        FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
+                        FROM sender LEFT JOIN pg_get_replication_slots() ON active_pid = pid
                         WHERE state = 'streaming' AND flush_lsn IS NOT NULL) AS senders,
-                       (SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep') AS waiting_commits,
+                       (SELECT count(*) FROM activity WHERE wait_event = 'SyncRep') AS waiting_commits,
                        s.standby AND s.replaying AS replaying,
-                       (SELECT array_agg(ARRAY[usename::text, application_name, host(client_addr), state, sync_state,
-                               sync_priority::text, flush_lsn::text]) FROM pg_stat_replication) AS replicas,
+                       (SELECT array_agg(ARRAY[pg_get_userbyid(usesysid)::text, application_name, host(client_addr), state, sync_state,
+                               sync_priority::text, flush_lsn::text]) FROM sender) AS replicas,
                        (SELECT array_agg(ARRAY[slot_name::text, slot_type, active::text, restart_lsn::text,
                                (xmin IS NOT NULL OR catalog_xmin IS NOT NULL)::text, (LOST)::text, temporary::text,
-                               database::text, plugin::text, (FAILOVER)::text, (SYNCED)::text])
-                          FROM pg_replication_slots) AS slots,
+                               (pg_identify_object_as_address('pg_database'::regclass, datoid, 0)).object_names[1],
+                               plugin::text, (FAILOVER)::text, (SYNCED)::text])
+                          FROM pg_get_replication_slots()) AS slots,
                        (SELECT array_agg(ARRAY[name, setting, vartype, unit, CASE WHEN pending_restart THEN
                                  coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = lower(g.name)
                                             ORDER BY seqno DESC LIMIT 1), boot_val, '') END])
                           FROM pg_settings g WHERE pending_restart OR name = ANY (?)) AS settings
                   FROM (SELECT pg_is_in_recovery() AS standby,
                              pg_last_wal_receive_lsn() IS NULL AND NOT EXISTS (
-                                 SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+                                 SELECT FROM activity WHERE backend_type = 'startup'
                                  AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) AS replaying
                       OFFSET 0) s
                        CROSS JOIN pg_control_recovery() r CROSS JOIN pg_control_checkpoint() c
@@ -125,7 +134,7 @@ public record ProbeRow(
                 Optional.ofNullable(row.getString("status")),
                 row.getString("conninfo"),
                 row.getString("restore_command"),
-                row.getTimestamp("started").toInstant(),
+                Optional.of(row.getTimestamp("started").toInstant()),
                 row.getInt("version"),
                 replicas(row.getArray("replicas")),
                 slots(row.getArray("slots")),
@@ -137,6 +146,32 @@ public record ProbeRow(
                                 .toList(),
                         row.getInt("waiting_commits"),
                         row.getBoolean("replaying")));
+    }
+
+    /** Role, timeline and position, but nothing about standbys, slots or the WAL receiver. */
+    static ProbeRow readOverReplicationConnection(Statement statement) throws SQLException {
+        // A promotion between the commands must not pair the role of a primary with the timeline of the standby.
+        boolean standby = "on".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+        StandbyNames names = StandbyNames.parse(LocalSql.text(statement, "SHOW synchronous_standby_names"));
+        int version = Integer.parseInt(LocalSql.text(statement, "SHOW server_version_num"));
+        try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
+            row.next();
+            Lsn position = Lsn.parse(row.getString("xlogpos"));
+            Timeline timeline = new Timeline(row.getLong("timeline"));
+            return new ProbeRow(
+                    standby ? Role.REPLICA : Role.PRIMARY,
+                    standby ? Wal.ofReplica(position, position, timeline) : Wal.ofPrimary(position, timeline),
+                    Optional.empty(),
+                    "",
+                    "",
+                    Optional.empty(),
+                    version,
+                    List.of(),
+                    List.of(),
+                    List.of(),
+                    // It is not known whether a standby has replayed its own WAL, so it gives no vote.
+                    new Sync(names, List.of(), 0, standby));
+        }
     }
 
     private static Wal replicaWal(ResultSet row) throws SQLException {

@@ -20,12 +20,16 @@ public final class ReplayedTimeline {
     private static final Logger LOG = LoggerFactory.getLogger(ReplayedTimeline.class);
     private static final Duration LONGEST = Duration.ofSeconds(2);
 
+    /** A login that waits for a lock on a catalog would delay every status query, and with them the member's vote. */
+    private static final Duration PAUSE_AFTER_TIMEOUT = Duration.ofSeconds(10);
+
     private record Known(String postmasterId, Optional<Lsn> received, Optional<Lsn> replayed, Timeline timeline) {}
 
     private final TimelineCheck check;
     private final SkippedTimelines histories;
     private volatile Known known;
     private volatile Known streamed;
+    private volatile Deadline nextLogin = Deadline.in(Duration.ZERO);
 
     /** @param sure false: the standby may be on a later timeline, so its position must not count as a vote */
     record Corrected(Wal wal, boolean sure) {}
@@ -44,26 +48,39 @@ public final class ReplayedTimeline {
 
     /** The view with the timeline corrected, if it could be learned; never a lower one than it has. */
     Corrected correct(String postmasterId, Wal wal, Deadline deadline) {
+        if (!histories.knowsLaterThan(wal.timeline().orElseThrow())) {
+            // Replay cannot be on a timeline whose history file is missing. A login is avoided, because it may block.
+            return new Corrected(wal, true);
+        }
         Known last = known;
         if (last == null
                 || !last.postmasterId.equals(postmasterId)
                 || !last.received.equals(wal.received())
                 || !last.replayed.equals(wal.replayed())) {
+            if (!nextLogin.hasPassed()) {
+                return estimated(postmasterId, wal);
+            }
+            Deadline limit = deadline.atMost(LONGEST);
             try {
-                Timeline timeline = check.ownPosition(deadline.atMost(LONGEST)).timeline();
-                last = new Known(postmasterId, wal.received(), wal.replayed(), timeline);
+                last = new Known(
+                        postmasterId,
+                        wal.received(),
+                        wal.replayed(),
+                        check.ownPosition(limit).timeline());
                 known = last;
             } catch (PostgresException e) {
                 LOG.debug("the timeline comes from pg_control, or from the last WAL receiver", e);
-                Known before = streamed;
-                Wal best = before != null && before.postmasterId.equals(postmasterId)
-                        ? atLeast(before.timeline, wal)
-                        : wal;
-                return new Corrected(
-                        best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
+                nextLogin = Deadline.in(limit.hasPassed() ? PAUSE_AFTER_TIMEOUT : Duration.ZERO);
+                return estimated(postmasterId, wal);
             }
         }
         return new Corrected(atLeast(last.timeline, wal), true);
+    }
+
+    private Corrected estimated(String postmasterId, Wal wal) {
+        Known before = streamed;
+        Wal best = before != null && before.postmasterId.equals(postmasterId) ? atLeast(before.timeline, wal) : wal;
+        return new Corrected(best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
     }
 
     private static Wal atLeast(Timeline asked, Wal wal) {

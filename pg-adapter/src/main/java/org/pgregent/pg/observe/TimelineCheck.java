@@ -94,7 +94,9 @@ public final class TimelineCheck {
             }
         } catch (SQLException e) {
             throw Connections.failure(
-                    "the data folder stays as it is, for " + other.name() + " may be gone with the other copy", e);
+                    "cannot open a replication connection to " + other.name() + " at " + other.host() + ":"
+                            + other.port(),
+                    e);
         }
     }
 

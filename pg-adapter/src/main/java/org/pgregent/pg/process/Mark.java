@@ -2,33 +2,78 @@ package org.pgregent.pg.process;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Collectors;
 import org.pgregent.core.port.PostgresException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** An empty file in the state folder that tells the next agent, too, that something is the case. */
+/** A marker file in the state directory, which keeps a fact for the agent's next process. */
 public final class Mark {
 
-    private final Path file;
+    private static final Logger LOG = LoggerFactory.getLogger(Mark.class);
+
+    private final List<Path> places;
 
     public Mark(Path file) {
-        this.file = file;
+        this.places = List.of(file);
     }
 
-    /** Also if that cannot be told. */
+    /** A marker that goes into the data directory if the state directory takes no new file, because a start or promotion needs it. */
+    public Mark(Path file, Path dataDir) {
+        this.places = List.of(file, dataDir.resolve("pgregent." + file.getFileName()));
+    }
+
+    /** Also true if the state directory cannot be read. */
     public boolean isSet() {
-        return !Files.notExists(file);
+        return !Files.notExists(places.get(0)) || places.stream().anyMatch(Files::exists);
+    }
+
+    /** Whether the marker was written with this text. Also true if it exists and cannot be read. */
+    public boolean has(String text) {
+        return places.stream().filter(Files::exists).anyMatch(file -> {
+            try {
+                return Files.readString(file).strip().equals(text);
+            } catch (NoSuchFileException justDeleted) {
+                return false;
+            } catch (IOException e) {
+                LOG.warn("Cannot read {}: {}", file, DataFolder.reason(e));
+                return true;
+            }
+        });
+    }
+
+    public void write(String text) throws PostgresException {
+        IOException failure = null;
+        for (Path file : places) {
+            try {
+                AtomicFiles.write(file, text + "\n", AtomicFiles.PRIVATE_FILE);
+                return;
+            } catch (IOException e) {
+                failure = e;
+            }
+        }
+        throw new PostgresException(
+                "cannot write " + places.stream().map(Path::toString).collect(Collectors.joining(" or ")) + ": "
+                        + DataFolder.reason(failure),
+                failure);
     }
 
     public void set(boolean wanted) throws PostgresException {
-        try {
-            if (wanted) {
-                AtomicFiles.write(file, "", AtomicFiles.PRIVATE_FILE);
-            } else if (Files.deleteIfExists(file)) {
-                AtomicFiles.sync(file.getParent());
+        if (wanted) {
+            write("");
+            return;
+        }
+        for (Path file : places) {
+            try {
+                if (Files.deleteIfExists(file)) {
+                    AtomicFiles.sync(file.getParent());
+                }
+            } catch (IOException e) {
+                throw new PostgresException("cannot delete " + file + ": " + DataFolder.reason(e), e);
             }
-        } catch (IOException e) {
-            throw new PostgresException(
-                    "cannot " + (wanted ? "write " : "delete ") + file + ": " + DataFolder.reason(e), e);
         }
     }
 }

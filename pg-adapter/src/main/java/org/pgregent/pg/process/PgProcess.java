@@ -124,15 +124,28 @@ public final class PgProcess implements AutoCloseable {
         ProcessBuilder builder = new ProcessBuilder(command)
                 .redirectInput(new File("/dev/null"))
                 .redirectErrorStream(true)
-                .redirectOutput(ProcessBuilder.Redirect.appendTo(log.file().toFile()));
+                .redirectOutput(output());
         ChildEnvironment.cleanForServer(builder.environment());
         try {
-            log.begin();
             Process process = builder.start();
             ProcFs.stat(process.pid()).ifPresent(this::remember);
             LOG.info("postmaster pid={}", process.pid());
         } catch (IOException e) {
             throw new PostgresException("cannot start " + program + ": " + DataFolder.reason(e), e);
+        }
+    }
+
+    /** A full disk below the state directory must not prevent a start. */
+    private ProcessBuilder.Redirect output() {
+        try {
+            log.begin();
+            return ProcessBuilder.Redirect.appendTo(log.file().toFile());
+        } catch (IOException e) {
+            LOG.warn(
+                    "Cannot write {}, so PostgreSQL's standard error is discarded: {}",
+                    log.file(),
+                    DataFolder.reason(e));
+            return ProcessBuilder.Redirect.DISCARD;
         }
     }
 
@@ -282,6 +295,16 @@ public final class PgProcess implements AutoCloseable {
         if (ProcFs.isAlive(process)) {
             result.orThrow();
         }
+    }
+
+    /** Signals the postmaster to promote, and does not wait for that. */
+    public Commands.Result promote(ProcFs.Stat postmaster, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        List<String> command = List.of(programs.find("pg_ctl").toString(), "promote", "-W", "-D", dataDir.toString());
+        if (!ProcFs.isAlive(postmaster)) {
+            throw new PostgresException("not promoting: PostgreSQL has stopped meanwhile");
+        }
+        return Commands.run(command, Commands.IN_ENGLISH, deadline);
     }
 
     /** SIGKILL, to that very process only. */

@@ -1,6 +1,7 @@
 package org.pgregent.launcher.rest;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -116,9 +117,12 @@ public final class HandoverApi {
             checkCluster(kind, request, cluster);
         }
         FailoverRequest order = new FailoverRequest(request.leader(), request.candidate(), at);
+        Instant requested = desk.wall();
         refuseIf(!desk.order(order), 503, "failed to write failover key into DCS");
         desk.wake();
-        return at.isPresent() ? Reply.text(202, "Switchover scheduled") : await(kind, order, cluster, settings);
+        return at.isPresent()
+                ? Reply.text(202, "Switchover scheduled")
+                : await(kind, order, requested, cluster, settings);
     }
 
     private static void refuseIf(boolean condition, int status, String text) throws Refused {
@@ -211,7 +215,7 @@ public final class HandoverApi {
     }
 
     /** The agents' work, seen from outside. */
-    private Reply await(Kind kind, FailoverRequest order, ClusterView before, Settings settings)
+    private Reply await(Kind kind, FailoverRequest order, Instant requested, ClusterView before, Settings settings)
             throws InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
         for (long second = 0; second < seconds; second++) {
@@ -234,7 +238,12 @@ public final class HandoverApi {
                             c -> c.failover().map(r -> r.value().isEmpty()).orElse(true))
                     .orElse(false);
             if (emptied && leader.equals(leader(before)) && leader.isPresent()) {
-                return Reply.text(503, kind.title + " failed");
+                return Reply.text(
+                        503,
+                        kind.title + " failed"
+                                + desk.refusalSince(requested)
+                                        .map(why -> ": " + why)
+                                        .orElse(""));
             }
         }
         return Reply.text(

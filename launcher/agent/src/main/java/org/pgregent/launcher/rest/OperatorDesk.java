@@ -31,6 +31,9 @@ interface OperatorDesk {
     /** What each of them says of itself, one answer for each. */
     List<PeerAnswer> ask(List<Peer> members);
 
+    /** Why this node's agent has refused or abandoned a request since then. Empty on a node that does not lead. */
+    Optional<String> refusalSince(Instant requested);
+
     /** Makes the agent look now. */
     void wake();
 

@@ -8,8 +8,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Supplier;
+import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
@@ -32,20 +33,19 @@ public final class StoreDesk implements OperatorDesk {
     private static final Duration ASK_TIMEOUT = Duration.ofSeconds(2);
 
     private final Dcs dcs;
-    private final Supplier<Duration> retryTimeout;
     private final ClusterLayout layout;
     private final Peers peers;
     private final Clock clock;
+    private final StatusBoard board;
     private final Runnable waker;
 
     /** @param waker ends the agent's sleep */
-    public StoreDesk(
-            Dcs dcs, Supplier<Duration> retryTimeout, ClusterLayout layout, Peers peers, Clock clock, Runnable waker) {
+    public StoreDesk(Dcs dcs, ClusterLayout layout, Peers peers, Clock clock, StatusBoard board, Runnable waker) {
         this.dcs = dcs;
-        this.retryTimeout = retryTimeout;
         this.layout = layout;
         this.peers = peers;
         this.clock = clock;
+        this.board = board;
         this.waker = waker;
     }
 
@@ -53,7 +53,7 @@ public final class StoreDesk implements OperatorDesk {
     public Optional<ClusterView> read() {
         try {
             long before = clock.monotonicNanos();
-            return Optional.of(layout.parse(dcs.readAll(layout.base(), retryTimeout.get()), before));
+            return Optional.of(layout.parse(dcs.readAll(layout.base(), board.retryTimeout()), before));
         } catch (DcsException e) {
             LOG.info("the store could not be read: {}", e.getMessage());
             return Optional.empty();
@@ -73,7 +73,7 @@ public final class StoreDesk implements OperatorDesk {
     private Outcome write(FailoverRequest request, Expect expect) {
         try {
             WriteResult result = dcs.put(
-                    layout.failover(), layout.renderFailover(request), expect, Optional.empty(), retryTimeout.get());
+                    layout.failover(), layout.renderFailover(request), expect, Optional.empty(), board.retryTimeout());
             return result.written() ? Outcome.WRITTEN : Outcome.CHANGED_MEANWHILE;
         } catch (DcsException e) {
             LOG.warn("the failover key could not be written: {}", e.getMessage());
@@ -95,6 +95,15 @@ public final class StoreDesk implements OperatorDesk {
         return members.stream()
                 .map(member -> PeerAnswer.unreachable(member.name()))
                 .toList();
+    }
+
+    @Override
+    public Optional<String> refusalSince(Instant requested) {
+        return board.changes().stream()
+                .filter(change -> !change.wall().isBefore(requested))
+                .filter(change -> change.action().equals(Action.ClearFailover.class.getSimpleName()))
+                .map(StatusBoard.Change::because)
+                .findFirst();
     }
 
     @Override

@@ -137,14 +137,12 @@ public final class Node implements Work {
             }
             Meters.Meter passes = injector.getInstance(Meters.class).passes();
             int code = new AgentThread(
-                            () -> pass(created, postgres, passes),
+                            () -> pass(created, passes),
                             created::ended,
                             waker,
                             injector.getInstance(FaultHandler.class))
                     .run();
-            if (postgres.lockedOut().isPresent()) {
-                throw new ConfigException(postgres.lockedOut().get());
-            }
+
             if (code == 0) {
                 injector.getInstance(OwnServer.class)
                         .letGo(created.statusBoard().last());
@@ -155,10 +153,7 @@ public final class Node implements Work {
         }
     }
 
-    private static Duration pass(Agent agent, PgPostgres postgres, Meters.Meter meter) {
-        if (postgres.lockedOut().isPresent()) {
-            agent.requestShutdown();
-        }
+    private static Duration pass(Agent agent, Meters.Meter meter) {
         long started = System.nanoTime();
         try {
             return agent.step();
@@ -167,13 +162,15 @@ public final class Node implements Work {
         }
     }
 
-    /** An agent that cannot look into its PostgreSQL could neither keep it nor hand it over. */
+    /**
+     * A node that has never been a member does not adopt a server that rejects its credentials. A member must start in any case,
+     * because its primary would end with the lease.
+     */
     private static void refuseToStartLockedOut(PgPostgres postgres) throws ConfigException, PostgresException {
-        Optional<String> refusal = postgres.refusal(Duration.ofSeconds(5));
+        Optional<String> refusal =
+                postgres.notedCluster().isPresent() ? Optional.empty() : postgres.refusal(Duration.ofSeconds(5));
         if (refusal.isPresent()) {
-            throw new ConfigException(
-                    refusal.get()
-                            + ". PostgreSQL was left running; if it leads, it ends with its lease unless an agent is back by then");
+            throw new ConfigException(refusal.get() + ". PostgreSQL was left running");
         }
     }
 

@@ -251,7 +251,7 @@ final class Wiring extends AbstractModule {
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         Supplier<Duration> retryTimeout = agent.statusBoard()::retryTimeout;
-        StoreDesk desk = new StoreDesk(dcs, retryTimeout, layout, peers, clock, waker);
+        StoreDesk desk = new StoreDesk(dcs, layout, peers, clock, agent.statusBoard(), waker);
         return new RestApi(
                 local,
                 agent.statusBoard(),

@@ -32,6 +32,7 @@ final class FakeDesk implements OperatorDesk {
     boolean storeAnswers = true;
     boolean storeTakesWrites = true;
     boolean changedMeanwhile;
+    Optional<String> refusal = Optional.empty();
     int woken;
     int seconds;
 
@@ -109,6 +110,11 @@ final class FakeDesk implements OperatorDesk {
         return members.stream()
                 .map(m -> answers.getOrDefault(m.name().value(), PeerAnswer.unreachable(m.name())))
                 .toList();
+    }
+
+    @Override
+    public Optional<String> refusalSince(Instant requested) {
+        return refusal;
     }
 
     @Override

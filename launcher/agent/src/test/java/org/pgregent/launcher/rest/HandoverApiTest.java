@@ -165,6 +165,8 @@ class HandoverApiTest {
         desk.course = second -> desk.set("failover", "{}");
         is(order("switchover", "{\"leader\":\"n0\"}"), 503, "Switchover failed");
         is(order("failover", "{\"candidate\":\"n1\"}"), 503, "Failover failed");
+        desk.refusal = Optional.of("member n1 lags");
+        is(order("switchover", "{\"leader\":\"n0\"}"), 503, "Switchover failed: member n1 lags");
         desk.course = second -> desk.storeAnswers = second % 2 == 0;
         desk.seconds = 0;
         is(

@@ -125,8 +125,7 @@ final class Served {
                 looked,
                 clock,
                 HandoverApi.over(
-                        new StoreDesk(
-                                changed, () -> Duration.ofSeconds(3), layout, peers, clock, wakes::incrementAndGet),
+                        new StoreDesk(changed, layout, peers, clock, board, wakes::incrementAndGet),
                         local.shortestTtl()),
                 new ConfigApi(
                         changed, () -> Duration.ofSeconds(3), layout, local.shortestTtl(), wakes::incrementAndGet),

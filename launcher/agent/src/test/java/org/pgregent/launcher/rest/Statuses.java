@@ -100,6 +100,7 @@ public final class Statuses {
         return new PostgresView(
                 DataDir.PRESENT,
                 Process.RUNNING,
+                PostgresView.Probe.ANSWERED,
                 Optional.of(role),
                 !primary,
                 Optional.of("1"),

@@ -6,7 +6,6 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Tag;
@@ -141,30 +140,13 @@ class BadInputIT {
         try (ClusterHarness harness = ClusterHarness.create("wrong-password", 1, ClusterHarness.LASTING)
                 .started()) {
             DemoNode node = harness.nodes().get(0);
-            Map<String, Object> right = harness.cluster().configuration(node);
             harness.killAgent(node);
+            // Without its note the node counts as one that is about to adopt an existing server.
+            Files.delete(node.stateDir().resolve("cluster"));
             String log = refused(harness, BadInputIT::wrongPassword);
             assertThat(log).contains("postgresql.authentication.superuser").doesNotContain("not this one");
-            harness.edit(node, wrong -> right);
-            aWrongPasswordOfAPostgresThatDoesNotRun(harness, node);
+            assertThat(harness.cluster().isPostgresAlive(node)).isTrue();
         }
-    }
-
-    /** The server has to be started before the agent can notice that the password is wrong. */
-    private static void aWrongPasswordOfAPostgresThatDoesNotRun(ClusterHarness harness, DemoNode node)
-            throws Exception {
-        harness.start(node);
-        harness.await(
-                "it leads again",
-                () -> harness.client().status(node, "/primary").equals(Optional.of(200)));
-        assertThat(harness.terminate(node)).isZero();
-        Files.delete(node.log());
-        String log = refused(harness, BadInputIT::wrongPassword);
-        assertThat(log)
-                .contains("postgresql.authentication.superuser")
-                .contains("PostgreSQL was stopped again")
-                .doesNotContain("not this one");
-        assertThat(harness.cluster().isPostgresAlive(node)).isFalse();
     }
 
     private static Map<String, Object> wrongPassword(Map<String, Object> config) {

@@ -244,7 +244,7 @@ class SwitchoverIT {
             ClusterHarness.signal("CONT", receiver);
         }
 
-        assertThat(answer).isEqualTo("503 Switchover failed");
+        assertThat(answer).startsWith("503 Switchover failed: taking the hand-over back");
         assertThat(harness.leader()).isEqualTo(leader);
         harness.awaitInLog(leader, "taking the hand-over back");
         System.out.printf(
