@@ -62,12 +62,15 @@ final class Bootstrap {
             return Optional.empty();
         }
         String what = s.postgres().trouble().map(t -> ": " + t).orElse("");
-        if (s.iLead()) {
-            String why = "data dir not accessible and currently leader";
-            return stillWriting(s, why)
-                    .or(() -> s.then(
-                            new Action.ReleaseLeadership(Optional.empty()),
-                            "released leader key voluntarily as " + why));
+        String why = "data dir not accessible and currently leader";
+        Optional<Decision> stepDown = s.iLead()
+                ? Successor.ifOneCanLead(s, () -> stillWriting(s, why)
+                        .or(() -> s.then(
+                                new Action.ReleaseLeadership(Optional.empty()),
+                                "released leader key voluntarily as " + why)))
+                : Optional.empty();
+        if (stepDown.isPresent()) {
+            return stepDown;
         }
         return s.waitBecause(
                 dir == DataDir.INACCESSIBLE

@@ -17,17 +17,18 @@ final class Availability {
         if (node.upNanos() < VIEW_AGE) {
             return;
         }
-        // The agent cannot tell a server that leaves its queries unanswered from one that hangs.
+        // The agent cannot tell a server that leaves its queries unanswered from one that hangs. A real server runs as the
+        // agent's user, so it cannot open new sessions if the agent cannot read the data directory.
         boolean serves = pg.acceptsWrites()
                 && pg.state == PgServer.State.RUNNING
-                && now - pg.silentUntil > VIEW_AGE
+                && now - Math.max(pg.silentUntil, pg.unreadableUntil) > VIEW_AGE
                 && now - pg.openedAt > VIEW_AGE;
         if (action instanceof Action.StopPostgres && serves) {
             cluster.violated(
                     Invariant.LEFT_RUNNING, node.name() + " stops a primary that serves clients: " + node.said());
         }
         boolean couldRestart =
-                !pg.isAlive() && !pg.standbySignal && !cluster.setup().isSynchronous();
+                !pg.isAlive() && pg.wal != null && !pg.standbySignal && !cluster.setup().isSynchronous();
         if (action instanceof Action.ReleaseLeadership
                 && couldRestart
                 && cluster.nodes().stream().noneMatch(other -> other != node && mayLead(other))) {
