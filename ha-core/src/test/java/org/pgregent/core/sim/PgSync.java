@@ -33,6 +33,9 @@ final class PgSync {
     private final TreeMap<String, Reply> replies = new TreeMap<>();
     private int lastPid;
 
+    /** The drawn network faults reset this server's connections, as some firewalls do, instead of dropping their packets. */
+    private final boolean seesResets;
+
     StandbyNames inFile = StandbyNames.NONE;
     private StandbyNames shown = StandbyNames.NONE;
     boolean clientsHeld;
@@ -64,6 +67,7 @@ final class PgSync {
         this.node = node;
         this.chance = new SplittableRandom(node.cluster().setup().seed() * 59 + node.index());
         this.restoresSlowly = new SplittableRandom(node.cluster().setup().seed() * 71).nextBoolean();
+        this.seesResets = chance.nextBoolean();
     }
 
     private long now() {
@@ -178,6 +182,7 @@ final class PgSync {
         replies.entrySet().removeIf(reply -> {
             SimNode standby = cluster.node(reply.getKey());
             return now() - reply.getValue().at() > WAL_SENDER_TIMEOUT
+                    || seesResets && cluster.faults().isOn()
                     || cluster.replication().reaches(node, standby) && !standby.isFrozen();
         });
         node.postgres().connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));

@@ -24,6 +24,7 @@ class SyncStoriesTest {
             "sync-timeline", SyncStoriesTest::theFormerPrimaryHasMoreBytes,
             "sync-replay", SyncStoriesTest::theStandbyWithTheLastCommitRestarts,
             "sync-returns", SyncStoriesTest::onlyTheLeaderComesBack,
+            "sync-silent", SyncStoriesTest::theSynchronousStandbyIsCutOff,
             "sync-lag", SyncStoriesTest::thePrimaryDiesInABulkLoad);
 
     static boolean tellsOf(Mutant mutant) {
@@ -97,6 +98,17 @@ class SyncStoriesTest {
         standbys.get(1).postgres().kill("crashed");
         pass(cluster, 10);
         standbys.get(1).postgres().sync.replaysUntil = 120 * SECOND;
+        // The election must wait for this replay, which takes longer than a failover otherwise may.
+        cluster.liveness().troubledUntil(120 * SECOND);
+    }
+
+    private static void theSynchronousStandbyIsCutOff(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        cluster.operator().set("synchronous_mode", "on");
+        pass(cluster, 30);
+        SimNode synchronous =
+                cluster.node(primary.postgres().sync.inFile.standbys().first());
+        cluster.network()
+                .cut(primary.index(), synchronous.index(), cluster.scheduler().now() + 40 * SECOND);
     }
 
     private static void onlyTheLeaderComesBack(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
