@@ -1,5 +1,9 @@
 package org.pgregent.pg;
 
+import org.pgregent.pg.process.DataFolder;
+import java.nio.file.Path;
+import java.nio.file.Files;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.SortedSet;
@@ -22,8 +26,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Promotes the server with pg_ctl, which needs no login. A marker file names the postmaster that was signalled, because PostgreSQL
- * does not report a pending promotion, and the agent that requested it may have died since.
+ * Promotes the server as pg_ctl does, with a file and a signal, which needs no login. pg_ctl itself would signal whichever postmaster
+ * runs when it gets to that. A marker file names the postmaster that was signalled, because PostgreSQL does not report a pending
+ * promotion, and the agent that requested it may have died since.
  */
 final class PgPromotion {
 
@@ -31,14 +36,19 @@ final class PgPromotion {
     private static final Duration POLL = Duration.ofMillis(5);
     private static final Duration REPORT = Duration.ofSeconds(10);
 
+    private final Path signalFile;
     private final Mark marker;
     private final PgProcess process;
     private final ControlData controlData;
     private final PgConfigFiles files;
     private final SkippedTimelines skipped;
 
+    /** The same fact as in the marker file, in case that cannot be read. */
+    private volatile String signalled = "";
+
     PgPromotion(
-            Mark marker, PgProcess process, ControlData controlData, PgConfigFiles files, SkippedTimelines skipped) {
+Path dataDir, Mark marker, PgProcess process, ControlData controlData, PgConfigFiles files, SkippedTimelines skipped) {
+        this.signalFile = dataDir.resolve("promote");
         this.marker = marker;
         this.process = process;
         this.controlData = controlData;
@@ -88,21 +98,28 @@ final class PgPromotion {
     /** @param taken the timeline numbers that other nodes have taken */
     private void signal(ProcFs.Stat postmaster, SortedSet<Long> taken, Deadline deadline)
             throws PostgresException, InterruptedException {
-        boolean maybeSignalled = marker.has(postmaster.id());
+        boolean pending = wasAsked();
         marker.write(postmaster.id());
         try {
             skipped.skip(taken);
-            boolean before = maybeSignalled;
-            maybeSignalled = true;
-            Commands.Result result = process.promote(postmaster, deadline);
-            // pg_ctl exits with 1 only if it has sent no signal.
-            maybeSignalled = before || result.exitCode() != 1;
-            result.orThrow();
-        } finally {
-            if (!maybeSignalled) {
+            writeSignalFile();
+        } catch (PostgresException e) {
+            // Without the file PostgreSQL stays a standby, and can go on running.
+            if (!pending && Files.notExists(signalFile)) {
                 skipped.dropUnused();
                 marker.set(false);
             }
+            throw e;
+        }
+        signalled = postmaster.id();
+        process.signal("USR1", postmaster, deadline);
+    }
+
+    private void writeSignalFile() throws PostgresException {
+        try {
+            Files.write(signalFile, new byte[0]);
+        } catch (IOException e) {
+            throw new PostgresException("cannot create " + signalFile + ": " + DataFolder.reason(e), e);
         }
     }
 
@@ -133,11 +150,14 @@ final class PgPromotion {
 
     /** Whether the running server was signalled, perhaps by an earlier process of this agent. */
     boolean wasAsked() {
-        return process.postmaster().map(server -> marker.has(server.id())).orElse(false);
+        return process.postmaster().map(server -> signalled.equals(server.id()) || marker.has(server.id())).orElse(false);
     }
 
     /** This postmaster was seen as a primary. Even if it does not answer the next agent, its promotion is no longer pending. */
     void isOver(String postmaster) {
+ if (signalled.equals(postmaster)) {
+ signalled = "";
+ }
         try {
             if (marker.has(postmaster)) {
                 marker.set(false);

@@ -84,7 +84,7 @@ public record PostgresView(
         ANSWERED,
         /**
          * The server is alive, but rejects the agent: the password is wrong, for example, or no connection is free. Role and WAL
-         * position are known if a replication connection is possible. Standbys, slots and the WAL receiver are unknown, and look absent.
+         * position are known if a replication connection is possible. Standbys and slots are unknown, and look absent.
          */
         REJECTED,
         /** The postmaster has been told to shut down. */

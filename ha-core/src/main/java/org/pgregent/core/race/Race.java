@@ -95,15 +95,22 @@ public final class Race {
     /** This node leads and considers stepping down. It has lost if another member would win the election that follows. */
     public static Verdict successor(Situation s) {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
+        // A primary that hangs is killed first. If its vote is then missing, it is started again instead of being replaced.
+        boolean mayVote = s.postgres().standbySignal() || s.postgres().runsAsPrimary();
         return first(
                 () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
                         .filter(answer -> others(s).contains(answer.name()) && !answer.writable())
                         .filter(answer -> Eligibility.objection(Candidate.of(answer), s.cluster(), s.settings())
                                 .isEmpty())
-                        .filter(answer -> Votes.wouldElect(s, answer))
+                        .filter(answer -> Votes.wouldElect(s, answer, mayVote))
                         .findFirst()
                         .map(answer -> answer.name() + " can lead")),
                 () -> unanswered(s, since, Duration.ofMillis(200)));
+    }
+
+    /** Whether the members' answers show that this one has every synchronous commit; true in asynchronous mode. */
+    public static boolean hasAllCommits(Situation s, PeerAnswer member) {
+        return s.sync().isEmpty() || s.syncAdmits(member.name()) && !member.abstains() && Votes.wouldElect(s, member, false);
     }
 
     @SafeVarargs

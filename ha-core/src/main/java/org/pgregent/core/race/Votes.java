@@ -62,13 +62,13 @@ final class Votes {
         return s.syncAdmits(s.me()) || !unrecorded && s.switchPointOfTwin().isEmpty();
     }
 
-    /** Whether that member would get its votes if this leader released the key. This node votes only if it has not been primary. */
-    static boolean wouldElect(Situation s, PeerAnswer candidate) {
+    /** Whether that member would get its votes if this leader released the key. */
+    static boolean wouldElect(Situation s, PeerAnswer candidate, boolean leaderVotes) {
         Optional<Place> place = Place.of(candidate.timeline(), candidate.position());
         long votes = s.node().peers().answers().stream()
                 .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, place))
                 .count();
-        boolean mine = s.postgres().standbySignal() && s.syncAdmits(s.me());
+        boolean mine = leaderVotes && s.syncAdmits(s.me());
         return votes + (mine ? 1 : 0)
                 >= s.sync().map(sync -> sync.votesNeededBy(candidate.name())).orElse(0);
     }

@@ -1,5 +1,8 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.race.Race;
+import java.util.stream.Stream;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -150,37 +153,37 @@ final class Handover {
         if (mayAnswerSoon || candidates.isEmpty() || refusal(s, request).isPresent()) {
             return Optional.empty();
         }
-        long requested = s.memory().handover().request().orElseThrow().sinceNanos();
-        if (s.node().peers().since(requested, s.now(), s.settings().ttl()).isEmpty()
-                || !Successor.haveAnswered(s, candidates)) {
-            return ask(s, request, candidates, s.memory());
+        // A vote counts only if it was given after this node's last commit.
+        long since = Stream.of(broken, s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos), s.node().task().flatMap(TaskView::endedNanos))
+                .flatMap(Optional::stream)
+                .reduce((one, other) -> one - other > 0 ? one : other)
+                .orElseThrow();
+        if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty() || !Successor.haveAnswered(s, Race.others(s))) {
+            return ask(s, request, Race.others(s), s.memory());
         }
-        Candidate candidate = Candidate.of(Successor.answer(s, candidates.get(0)));
-        Optional<Objection> objection = Eligibility.unavailable(candidate)
-                .or(() -> Eligibility.misplaced(candidate, s.cluster(), s.settings()));
+        PeerAnswer answer = Successor.answer(s, candidates.get(0));
+        Optional<String> objection = Eligibility.unavailable(Candidate.of(answer))
+                .or(() -> Eligibility.misplaced(Candidate.of(answer), s.cluster(), s.settings()))
+                .map(Objection::ofMember)
+                .or(() -> Optional.of("not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
+                        .filter(why -> !Race.hasAllCommits(s, answer)));
         if (objection.isPresent()) {
-            return clear(
-                    s,
-                    notPossible(
-                            request,
-                            "member %s is %s"
-                                    .formatted(candidate.name(), objection.get().ofMember())));
+            return clear(s, notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
         }
         if (s.postgres().isStopped() && !s.busy()) {
-            return releaseForFailover(s);
-        }
-        return s.memory().failure(TaskKind.STOP).isPresent()
-                ? Optional.empty()
-                : s.start(
-                        new Action.StopPostgres(true),
-                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
-    }
-
-    private static Optional<Decision> releaseForFailover(Situation s) {
-        return s.then(
+            return s.then(
                 new Action.ReleaseLeadership(Optional.empty()),
                 "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
                 s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
+        }
+        return s.memory().failure(TaskKind.STOP).isPresent()
+                ? Optional.empty()
+                : s.start(new Action.StopPostgres(true), request.words() + ": PostgreSQL takes no writes: stopping it immediately");
+    }
+
+    /** The rule {@link #withoutPrimary} takes over from a hand-over that cannot end cleanly. */
+    private static Memory calledOff(Situation s) {
+        return s.memory().with(s.memory().handover().calledOff());
     }
 
     /** Its time has come, or was missed; in pause it has to wait. */
@@ -315,7 +318,7 @@ final class Handover {
                 && isFailover(s)
                 && !s.paused()
                 && s.order().orElseThrow().version().equals(handover.get().version())) {
-            return releaseForFailover(s);
+            return s.then(new Action.Wait(), "manual failover: PostgreSQL did not end cleanly", calledOff(s));
         }
         if (end.isEmpty()) {
             return stopping
@@ -394,7 +397,7 @@ final class Handover {
         return s.start(
                 new Action.StopPostgres(true),
                 "handing over: " + why + ": ending it at once",
-                isFailover(s) ? s.memory() : at(s, Phase.TAKE_BACK));
+                isFailover(s) && !s.paused() ? calledOff(s) : at(s, Phase.TAKE_BACK));
     }
 
     // --- back again ------------------------------------------------------------------------------------------------

@@ -42,7 +42,7 @@ final class PgViews {
                 role.isPresent() ? wal(pg) : Wal.UNKNOWN,
                 control(node),
                 role.equals(Optional.of(Role.PRIMARY)) ? Optional.empty() : pg.upstream,
-                pg.streaming && answers ? Optional.of("streaming") : Optional.empty(),
+                pg.streaming && pg.reportsPosition() ? Optional.of("streaming") : Optional.empty(),
                 answers ? replicas(pg) : List.of(),
                 answers ? slots(pg) : List.of(),
                 role.equals(Optional.of(Role.PRIMARY)) || role.isPresent() && !pg.streaming ? history(pg) : List.of(),

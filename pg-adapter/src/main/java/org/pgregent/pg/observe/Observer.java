@@ -1,5 +1,6 @@
 package org.pgregent.pg.observe;
 
+import java.util.regex.Pattern;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,6 +42,8 @@ public final class Observer {
 
     /** On a running server the role comes from SQL; of pg_control only what hardly ever changes matters then. */
     private static final Duration CONTROL_AGE = Duration.ofSeconds(1);
+
+    private static final Pattern STREAMING_RECEIVER = Pattern.compile(": walreceiver +streaming ");
 
     private final PgConfig config;
     private final DataFolder folder;
@@ -136,7 +139,7 @@ public final class Observer {
                         : place.wal(),
                 control,
                 answered ? files.upstreamOf(row.orElseThrow().conninfo()) : files.upstream(),
-                row.flatMap(Observer::replicationState),
+                answered ? row.flatMap(Observer::replicationState) : row.flatMap(limited -> receiverByTitle(postmaster.orElseThrow())),
                 row.map(ProbeRow::replicas).orElse(List.of()),
                 row.map(ProbeRow::slots).orElse(List.of()),
                 row.map(seen -> history(seen, place.wal())).orElse(List.of()),
@@ -261,6 +264,14 @@ public final class Observer {
             return Optional.of("streaming");
         }
         return row.restoreCommand().isEmpty() ? Optional.empty() : Optional.of("in archive recovery");
+    }
+
+    /** Without SQL, only the title of the WAL receiver's process shows that a standby streams. */
+    private static Optional<String> receiverByTitle(ProcFs.Stat postmaster) {
+        return Optional.of("streaming")
+                .filter(state -> ProcessHandle.of(postmaster.pid()).stream()
+                        .flatMap(ProcessHandle::children)
+                        .anyMatch(child -> STREAMING_RECEIVER.matcher(ProcFs.title(child.pid())).find()));
     }
 
     private List<HistoryLine> history(ProbeRow row, Wal wal) {

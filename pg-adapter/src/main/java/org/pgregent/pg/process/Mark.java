@@ -1,5 +1,6 @@
 package org.pgregent.pg.process;
 
+import java.util.stream.Stream;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -28,12 +29,16 @@ public final class Mark {
 
     /** Also true if the state directory cannot be read. */
     public boolean isSet() {
-        return !Files.notExists(places.get(0)) || places.stream().anyMatch(Files::exists);
+        return existing().findAny().isPresent();
     }
 
-    /** Whether the marker was written with this text. Also true if it exists and cannot be read. */
+    private Stream<Path> existing() {
+ return places.stream().filter(file -> file.equals(places.get(0)) ? !Files.notExists(file) : Files.exists(file));
+ }
+
+    /** Whether the marker was written with this text. Also true if it, or the state directory, cannot be read. */
     public boolean has(String text) {
-        return places.stream().filter(Files::exists).anyMatch(file -> {
+        return existing().anyMatch(file -> {
             try {
                 return Files.readString(file).strip().equals(text);
             } catch (NoSuchFileException justDeleted) {

@@ -297,16 +297,6 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
-    /** Signals the postmaster to promote, and does not wait for that. */
-    public Commands.Result promote(ProcFs.Stat postmaster, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        List<String> command = List.of(programs.find("pg_ctl").toString(), "promote", "-W", "-D", dataDir.toString());
-        if (!ProcFs.isAlive(postmaster)) {
-            throw new PostgresException("not promoting: PostgreSQL has stopped meanwhile");
-        }
-        return Commands.run(command, Commands.IN_ENGLISH, deadline);
-    }
-
     /** SIGKILL, to that very process only. */
     public static void kill(ProcFs.Stat process) {
         if (ProcFs.isAlive(process)) {

@@ -23,11 +23,14 @@ final class FaultHandler implements Consumer<Throwable> {
     private final Postgres postgres;
     private final Deadman guard;
     private final BooleanSupplier paused;
+    private final BooleanSupplier fenced;
 
-    FaultHandler(Postgres postgres, Deadman guard, BooleanSupplier paused) {
+    /** @param fenced whether PostgreSQL has lost its right to write, which can happen before the guard's deadline */
+    FaultHandler(Postgres postgres, Deadman guard, BooleanSupplier paused, BooleanSupplier fenced) {
         this.postgres = postgres;
         this.guard = guard;
         this.paused = paused;
+ this.fenced = fenced;
     }
 
     @Override
@@ -48,9 +51,9 @@ final class FaultHandler implements Consumer<Throwable> {
     private void stopIfUnguarded() {
         try {
             if (!paused.getAsBoolean()
-                    && !isGuarded()
+                    && (fenced.getAsBoolean() || !isGuarded())
                     && (postgres.observe(CHECK).mayBeWritable() || postgres.wasAskedToPromote())) {
-                LOG.error("Stopping PostgreSQL, because it may be writable and no guard is armed");
+                LOG.error("Stopping PostgreSQL, because it may be writable and no guard would stop it in time");
                 postgres.stop(StopMode.IMMEDIATE, Duration.ofSeconds(30));
             }
         } catch (PostgresException e) {

@@ -234,8 +234,8 @@ final class Wiring extends AbstractModule {
     FaultHandler faultHandler(Postgres postgres, Deadman guard, Agent agent) {
         return new FaultHandler(postgres, guard, () -> agent.statusBoard()
                 .last()
-                .map(pass -> pass.settings().paused())
-                .orElse(false));
+                .map(pass -> pass.settings().paused()).orElse(false),
+ () -> agent.statusBoard().last().map(pass -> pass.decision().memory().fencing().mustStop()).orElse(false));
     }
 
     @Provides
