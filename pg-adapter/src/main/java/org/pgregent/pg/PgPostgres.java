@@ -129,7 +129,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.slots = new Slots(sql);
 
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
-        this.promotion = new PgPromotion(config.dataDir(), new Mark(config.folders().stateDir().resolve("promoting"), config.dataDir()),
+        this.promotion = new PgPromotion(
+                config.dataDir(),
+                new Mark(config.folders().stateDir().resolve("promoting"), config.dataDir()),
                 process,
                 controlData,
                 files,

@@ -1,9 +1,8 @@
 package org.pgregent.pg;
 
-import org.pgregent.pg.process.DataFolder;
-import java.nio.file.Path;
-import java.nio.file.Files;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.SortedSet;
@@ -16,8 +15,8 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.SkippedTimelines;
-import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
@@ -47,7 +46,12 @@ final class PgPromotion {
     private volatile String signalled = "";
 
     PgPromotion(
-Path dataDir, Mark marker, PgProcess process, ControlData controlData, PgConfigFiles files, SkippedTimelines skipped) {
+            Path dataDir,
+            Mark marker,
+            PgProcess process,
+            ControlData controlData,
+            PgConfigFiles files,
+            SkippedTimelines skipped) {
         this.signalFile = dataDir.resolve("promote");
         this.marker = marker;
         this.process = process;
@@ -150,14 +154,16 @@ Path dataDir, Mark marker, PgProcess process, ControlData controlData, PgConfigF
 
     /** Whether the running server was signalled, perhaps by an earlier process of this agent. */
     boolean wasAsked() {
-        return process.postmaster().map(server -> signalled.equals(server.id()) || marker.has(server.id())).orElse(false);
+        return process.postmaster()
+                .map(server -> signalled.equals(server.id()) || marker.has(server.id()))
+                .orElse(false);
     }
 
     /** This postmaster was seen as a primary. Even if it does not answer the next agent, its promotion is no longer pending. */
     void isOver(String postmaster) {
- if (signalled.equals(postmaster)) {
- signalled = "";
- }
+        if (signalled.equals(postmaster)) {
+            signalled = "";
+        }
         try {
             if (marker.has(postmaster)) {
                 marker.set(false);

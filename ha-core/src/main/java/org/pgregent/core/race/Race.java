@@ -95,7 +95,8 @@ public final class Race {
     /** This node leads and considers stepping down. It has lost if another member would win the election that follows. */
     public static Verdict successor(Situation s) {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
-        // A primary that hangs is killed first. If its vote is then missing, it is started again instead of being replaced.
+        // A primary that hangs is killed first. If its vote is then missing, it is started again instead of being
+        // replaced.
         boolean mayVote = s.postgres().standbySignal() || s.postgres().runsAsPrimary();
         return first(
                 () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
@@ -110,7 +111,8 @@ public final class Race {
 
     /** Whether the members' answers show that this one has every synchronous commit; true in asynchronous mode. */
     public static boolean hasAllCommits(Situation s, PeerAnswer member) {
-        return s.sync().isEmpty() || s.syncAdmits(member.name()) && !member.abstains() && Votes.wouldElect(s, member, false);
+        return s.sync().isEmpty()
+                || s.syncAdmits(member.name()) && !member.abstains() && Votes.wouldElect(s, member, false);
     }
 
     @SafeVarargs

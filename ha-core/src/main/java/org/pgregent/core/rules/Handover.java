@@ -1,13 +1,11 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.model.PeerAnswers.PeerAnswer;
-import org.pgregent.core.race.Race;
-import java.util.stream.Stream;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
@@ -18,6 +16,7 @@ import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.SyncView;
@@ -28,6 +27,7 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
+import org.pgregent.core.race.Race;
 
 /**
  * The leader's part of a switchover or failover by hand: a checkpoint, a fast stop, a wait until another member has the record of
@@ -154,31 +154,38 @@ final class Handover {
             return Optional.empty();
         }
         // A vote counts only if it was given after this node's last commit.
-        long since = Stream.of(broken, s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos), s.node().task().flatMap(TaskView::endedNanos))
+        long since = Stream.of(
+                        broken,
+                        s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
+                        s.node().task().flatMap(TaskView::endedNanos))
                 .flatMap(Optional::stream)
                 .reduce((one, other) -> one - other > 0 ? one : other)
                 .orElseThrow();
-        if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty() || !Successor.haveAnswered(s, Race.others(s))) {
+        if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty()
+                || !Successor.haveAnswered(s, Race.others(s))) {
             return ask(s, request, Race.others(s), s.memory());
         }
         PeerAnswer answer = Successor.answer(s, candidates.get(0));
         Optional<String> objection = Eligibility.unavailable(Candidate.of(answer))
                 .or(() -> Eligibility.misplaced(Candidate.of(answer), s.cluster(), s.settings()))
                 .map(Objection::ofMember)
-                .or(() -> Optional.of("not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
+                .or(() -> Optional.of(
+                                "not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
                         .filter(why -> !Race.hasAllCommits(s, answer)));
         if (objection.isPresent()) {
             return clear(s, notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
         }
         if (s.postgres().isStopped() && !s.busy()) {
             return s.then(
-                new Action.ReleaseLeadership(Optional.empty()),
-                "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
-                s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
+                    new Action.ReleaseLeadership(Optional.empty()),
+                    "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
+                    s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
         return s.memory().failure(TaskKind.STOP).isPresent()
                 ? Optional.empty()
-                : s.start(new Action.StopPostgres(true), request.words() + ": PostgreSQL takes no writes: stopping it immediately");
+                : s.start(
+                        new Action.StopPostgres(true),
+                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
     }
 
     /** The rule {@link #withoutPrimary} takes over from a hand-over that cannot end cleanly. */

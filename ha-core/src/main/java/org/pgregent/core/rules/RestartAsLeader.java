@@ -12,7 +12,6 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.model.Timeline;
 
 /**
  * This node has the leader key, and its PostgreSQL is down, starting or silent: it is started again, or another node gets the
@@ -177,16 +176,7 @@ final class RestartAsLeader {
     }
 
     private static boolean behindTheRecord(Situation s, Control control) {
-        return s.cluster().timeline().map(latest(control)::isBefore).orElse(false);
-    }
-
-    /**
-     * Without a checkpoint after the promotion, pg_control names the former timeline, and the end of recovery the present one.
-     */
-    private static Timeline latest(Control control) {
-        return control.minRecoveryTimeline()
-                .filter(control.timeline()::isBefore)
-                .orElse(control.timeline());
+        return s.cluster().timeline().map(control.latestTimeline()::isBefore).orElse(false);
     }
 
     private static Optional<Decision> startAgain(Situation s) {
@@ -200,7 +190,9 @@ final class RestartAsLeader {
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
                     "released the leader key: this was a primary on timeline %s, and the cluster is on %s"
-                            .formatted(latest(control), s.cluster().timeline().orElseThrow()),
+                            .formatted(
+                                    control.latestTimeline(),
+                                    s.cluster().timeline().orElseThrow()),
                     giveUp(s));
         }
         TaskKind kind = asPrimary ? TaskKind.START_PRIMARY : TaskKind.START_REPLICA;

@@ -151,14 +151,18 @@ final class SyncLeader {
         // Without pg_stat_replication all standbys look absent. The names stay while enough of them stream.
         boolean unchanged = s.postgres().rejectsAgent()
                 && !names.isEmpty()
-                && names.standbys().stream().filter(name -> reports(s, name, Lsn.ZERO)).count() >= names.count();
+                && names.standbys().stream()
+                                .filter(name -> reports(s, name, Lsn.ZERO))
+                                .count()
+                        >= names.count();
         return unchanged ? Optional.empty() : endForeign(s).or(() -> nextStep(s, sync, names));
     }
 
     /** By its member key, that standby streams on this primary's timeline and has the WAL up to this position. */
     private static boolean reports(Situation s, String standby, Lsn position) {
         return s.cluster().members().stream()
-                .filter(m -> m.name().value().equals(standby) && m.replicationState().equals(Optional.of("streaming")))
+                .filter(m ->
+                        m.name().value().equals(standby) && m.replicationState().equals(Optional.of("streaming")))
                 .filter(m -> m.timeline().equals(s.postgres().wal().timeline()))
                 .anyMatch(
                         m -> m.position().filter(own -> !position.isAfter(own)).isPresent());

@@ -17,7 +17,8 @@ final class Availability {
         if (node.upNanos() < VIEW_AGE) {
             return;
         }
-        // The agent cannot tell a server that leaves its queries unanswered from one that hangs. A real server runs as the
+        // The agent cannot tell a server that leaves its queries unanswered from one that hangs. A real server runs as
+        // the
         // agent's user, so it cannot open new sessions if the agent cannot read the data directory.
         boolean serves = pg.acceptsWrites()
                 && pg.state == PgServer.State.RUNNING
@@ -27,8 +28,10 @@ final class Availability {
             cluster.violated(
                     Invariant.LEFT_RUNNING, node.name() + " stops a primary that serves clients: " + node.said());
         }
-        boolean couldRestart =
-                !pg.isAlive() && pg.wal != null && !pg.standbySignal && !cluster.setup().isSynchronous();
+        boolean couldRestart = !pg.isAlive()
+                && pg.wal != null
+                && !pg.standbySignal
+                && !cluster.setup().isSynchronous();
         if (action instanceof Action.ReleaseLeadership
                 && couldRestart
                 && cluster.nodes().stream().noneMatch(other -> other != node && mayLead(other))) {

@@ -70,6 +70,10 @@ final class Liveness {
         storeSlowUntil = Math.max(storeSlowUntil, until);
     }
 
+    long storeRoundTrip() {
+        return storeRoundTrip;
+    }
+
     private long slowRoundTrip() {
         return storeSlowUntil > Math.max(disturbedAt, primaryAt) ? storeRoundTrip : 0;
     }

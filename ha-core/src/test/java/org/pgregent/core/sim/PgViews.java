@@ -35,7 +35,11 @@ final class PgViews {
         return new PostgresView(
                 pg.isUnreadable() ? DataDir.INACCESSIBLE : pg.folder,
                 process,
-                answers ? Probe.ANSWERED : pg.rejectsAgent() ? Probe.REJECTED : seen && pg.state == State.STOPPING ? Probe.SHUTTING_DOWN : Probe.NO_ANSWER,
+                answers
+                        ? Probe.ANSWERED
+                        : pg.rejectsAgent()
+                                ? Probe.REJECTED
+                                : seen && pg.state == State.STOPPING ? Probe.SHUTTING_DOWN : Probe.NO_ANSWER,
                 role,
                 pg.standbySignal,
                 seen ? Optional.of("postmaster-" + pg.postmaster) : Optional.empty(),

@@ -60,7 +60,7 @@ final class SyncPromise {
             promised = Optional.of(wal);
         }
         boolean twice = cluster.nodes().stream().anyMatch(node -> node != primary && !lacks(node, wal));
-        if (strict && !twice && cluster.scheduler().now() > excusedUntil) {
+        if (strict && !twice && !isExcused()) {
             cluster.violated(
                     Invariant.STRICT_ON_TWO,
                     "clients of " + primary.name() + " rely on " + wal + ", which no standby has");
@@ -140,7 +140,7 @@ final class SyncPromise {
 
     void check() {
         cluster.primary().filter(primary -> isActive()).ifPresentOrElse(stalls::check, stalls::reset);
-        if (promised.isEmpty() || cluster.scheduler().now() <= excusedUntil) {
+        if (promised.isEmpty() || isExcused()) {
             return;
         }
         Key now = key.orElseThrow();
@@ -213,6 +213,13 @@ final class SyncPromise {
             }
             meddle();
         });
+    }
+
+    /** The agent needs several HA cycles to undo what the operator did, and each of them waits for a slow DCS. */
+    private boolean isExcused() {
+        return excusedUntil > 0
+                && cluster.scheduler().now()
+                        <= excusedUntil + 40 * cluster.liveness().storeRoundTrip();
     }
 
     private void behindTheBack(SimNode primary) {

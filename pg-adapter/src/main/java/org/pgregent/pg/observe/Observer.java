@@ -1,6 +1,5 @@
 package org.pgregent.pg.observe;
 
-import java.util.regex.Pattern;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -8,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
@@ -139,7 +139,9 @@ public final class Observer {
                         : place.wal(),
                 control,
                 answered ? files.upstreamOf(row.orElseThrow().conninfo()) : files.upstream(),
-                answered ? row.flatMap(Observer::replicationState) : row.flatMap(limited -> receiverByTitle(postmaster.orElseThrow())),
+                answered
+                        ? row.flatMap(Observer::replicationState)
+                        : row.flatMap(limited -> receiverByTitle(postmaster.orElseThrow())),
                 row.map(ProbeRow::replicas).orElse(List.of()),
                 row.map(ProbeRow::slots).orElse(List.of()),
                 row.map(seen -> history(seen, place.wal())).orElse(List.of()),
@@ -268,10 +270,10 @@ public final class Observer {
 
     /** Without SQL, only the title of the WAL receiver's process shows that a standby streams. */
     private static Optional<String> receiverByTitle(ProcFs.Stat postmaster) {
-        return Optional.of("streaming")
-                .filter(state -> ProcessHandle.of(postmaster.pid()).stream()
-                        .flatMap(ProcessHandle::children)
-                        .anyMatch(child -> STREAMING_RECEIVER.matcher(ProcFs.title(child.pid())).find()));
+        return Optional.of("streaming").filter(state -> ProcessHandle.of(postmaster.pid()).stream()
+                .flatMap(ProcessHandle::children)
+                .anyMatch(child ->
+                        STREAMING_RECEIVER.matcher(ProcFs.title(child.pid())).find()));
     }
 
     private List<HistoryLine> history(ProbeRow row, Wal wal) {

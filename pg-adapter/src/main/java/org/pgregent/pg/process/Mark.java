@@ -1,12 +1,12 @@
 package org.pgregent.pg.process;
 
-import java.util.stream.Stream;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -33,8 +33,8 @@ public final class Mark {
     }
 
     private Stream<Path> existing() {
- return places.stream().filter(file -> file.equals(places.get(0)) ? !Files.notExists(file) : Files.exists(file));
- }
+        return places.stream().filter(file -> file.equals(places.get(0)) ? !Files.notExists(file) : Files.exists(file));
+    }
 
     /** Whether the marker was written with this text. Also true if it, or the state directory, cannot be read. */
     public boolean has(String text) {

@@ -30,7 +30,7 @@ final class FaultHandler implements Consumer<Throwable> {
         this.postgres = postgres;
         this.guard = guard;
         this.paused = paused;
- this.fenced = fenced;
+        this.fenced = fenced;
     }
 
     @Override

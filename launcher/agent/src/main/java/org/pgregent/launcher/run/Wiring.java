@@ -232,10 +232,17 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     FaultHandler faultHandler(Postgres postgres, Deadman guard, Agent agent) {
-        return new FaultHandler(postgres, guard, () -> agent.statusBoard()
-                .last()
-                .map(pass -> pass.settings().paused()).orElse(false),
- () -> agent.statusBoard().last().map(pass -> pass.decision().memory().fencing().mustStop()).orElse(false));
+        return new FaultHandler(
+                postgres,
+                guard,
+                () -> agent.statusBoard()
+                        .last()
+                        .map(pass -> pass.settings().paused())
+                        .orElse(false),
+                () -> agent.statusBoard()
+                        .last()
+                        .map(pass -> pass.decision().memory().fencing().mustStop())
+                        .orElse(false));
     }
 
     @Provides

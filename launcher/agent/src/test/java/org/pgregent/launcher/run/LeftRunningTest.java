@@ -66,23 +66,24 @@ class LeftRunningTest {
     }
 
     private void fault(GuardView guard) {
- fault(guard, false);
- }
+        fault(guard, false);
+    }
 
- private void fault(GuardView guard, boolean fenced) {
+    private void fault(GuardView guard, boolean fenced) {
         Postgres postgres = fake(Postgres.class, Map.of("observe", primary, "wasAskedToPromote", false));
         Deadman deadman = fake(Deadman.class, Map.of("observe", guard, "ensure", true));
-        new FaultHandler(postgres, deadman, () -> false, () -> fenced).accept(new NoClassDefFoundError("the jar was overwritten"));
+        new FaultHandler(postgres, deadman, () -> false, () -> fenced)
+                .accept(new NoClassDefFoundError("the jar was overwritten"));
     }
 
     @Test
- void aFaultDoesNotSaveAPrimaryThatHasLostTheLeaderKey() {
- fault(new GuardView(true, Optional.of(1L)), true);
- assertThat(stops).hasSize(1);
- }
+    void aFaultDoesNotSaveAPrimaryThatHasLostTheLeaderKey() {
+        fault(new GuardView(true, Optional.of(1L)), true);
+        assertThat(stops).hasSize(1);
+    }
 
- @Test
- void aFaultInTheAgentStopsAPrimaryOnlyIfNoGuardIsArmed() {
+    @Test
+    void aFaultInTheAgentStopsAPrimaryOnlyIfNoGuardIsArmed() {
         fault(new GuardView(true, Optional.of(1L)));
         assertThat(stops).isEmpty();
 
