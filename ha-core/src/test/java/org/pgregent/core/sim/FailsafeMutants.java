@@ -58,8 +58,6 @@ final class FailsafeMutants {
                             .filter(rule -> !rule.sentence().contains("is not in the failsafe key"))
                             .toList())));
 
-    static final Map<String, Integer> FIRST_SEEDS = Map.of(SILENCE.name(), 2_000_016, UNBOUND.name(), 2_000_019);
-
     private FailsafeMutants() {}
 
     /** Those that drawn faults find, too. */

@@ -268,7 +268,7 @@ final class Faults {
     }
 
     private void powerFailure() {
-        long back = cluster.scheduler().now() + chance.nextLong(10 * SECOND);
+        long back = cluster.scheduler().now() + duration();
         Optional<SimNode> primary = cluster.primary();
         for (SimNode node : cluster.nodes()) {
             boolean late = primary.equals(Optional.of(node)) && chance.nextBoolean();

@@ -217,7 +217,7 @@ final class Mutants {
                                 p, expecting(p.dcs(), e -> e instanceof Expect.HeldBy ? Expect.anything() : e))),
                 Mutant.ports(
                         "reads-the-past",
-                        Invariant.ONLY_THE_HOLDER_WRITES,
+                        Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "decides on what the store said ten seconds ago",
                         (node, p) -> Wrappers.with(p, new Wrappers.Past(p))));
     }

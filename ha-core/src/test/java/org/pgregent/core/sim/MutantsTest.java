@@ -2,11 +2,16 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HashSet;
-import java.util.Map;
+import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -19,35 +24,7 @@ class MutantsTest {
 
     private static final int SEEDS_MAX = 1500;
 
-    /**
-     * The first seed to try for mistakes that few seeds find. If that seed no longer finds the mistake, the next ones are tried.
-     */
-    private static final Map<String, Integer> FIRST_SEEDS = Map.ofEntries(
-            Map.entry("promotes-beside-the-record", 919),
-            Map.entry("forgets-the-order", 381),
-            Map.entry("timeline-number-given-twice", 242),
-            Map.entry("released-unseen", 136),
-            Map.entry("seen-stopped-too-early", 98),
-            Map.entry("nobody-races", 53),
-            Map.entry("reads-the-past", 54),
-            Map.entry("promotes-in-pause", 92),
-            Map.entry("hands-over-unconfirmed", 31),
-            Map.entry("pause-overlooked", 21),
-            Map.entry("former-lease-ended", 14),
-            Map.entry("elects-on-old-answers", 15),
-            Map.entry("believes-a-wiped-store", 15),
-            Map.entry("silence-taken-for-death", 11),
-            Map.entry("leads-from-behind", 10),
-            Map.entry("restarts-whoever-leads-by-now", 16),
-            Map.entry("copies-over-the-leader", 11),
-            Map.entry("demotes-in-fair-weather", 42),
-            Map.entry("stops-at-once", 31),
-            Map.entry("sync-members", 1_000_056),
-            Map.entry("sync-votes", 1_000_029),
-            Map.entry("sync-copy", 1_000_038),
-            Map.entry("sync-last-check", 1_000_121),
-            Map.entry("sync-never-empty", 1_000_014),
-            Map.entry("sync-gate-restart", 1_000_014));
+    private static final Path RARE = Path.of("src/test/resources/rare-mutants.txt");
 
     @TestFactory
     Stream<DynamicTest> isFound() {
@@ -71,13 +48,31 @@ class MutantsTest {
         };
     }
 
-    private static void find(Mutant mutant) {
+    /** The first seed and the faults, if the mutant is listed as rare. */
+    private static List<String> hints(Mutant mutant) throws IOException {
+        return Files.readAllLines(RARE).stream()
+                .filter(line -> line.startsWith(mutant.name() + " "))
+                .flatMap(line -> Stream.of(line.split(" +")).skip(1))
+                .toList();
+    }
+
+    private static Simulation simulation(Mutant mutant, List<String> hints, long seed) {
+        Simulation simulation = SimulationTest.of(seed).mode(modeFor(mutant)).with(mutant);
+        Set<Fault> faults = hints.stream().skip(1).map(Fault::valueOf).collect(Collectors.toSet());
+        // A missing primary counts only after a time without faults.
+        boolean needsPeace =
+                Set.of(Invariant.LEADER_IN_TIME, Invariant.SYNC_ELECTS).contains(mutant.invariant());
+        return faults.isEmpty()
+                ? simulation
+                : simulation.nodes(3).focusedOn(faults, Duration.ofSeconds(needsPeace ? 120 : 10));
+    }
+
+    private static void find(Mutant mutant) throws IOException {
         TreeSet<String> others = new TreeSet<>();
-        int first = FIRST_SEEDS.getOrDefault(mutant.name(), FailsafeMutants.FIRST_SEEDS.getOrDefault(mutant.name(), 1));
-        Optional<Simulation.Result> found = new Runs(2, seed -> SimulationTest.of(seed)
-                        .mode(modeFor(mutant))
-                        .with(mutant)
-                        .run())
+        List<String> hints = hints(mutant);
+        int first = hints.isEmpty() ? 1 : Integer.parseInt(hints.get(0));
+        Optional<Simulation.Result> found = new Runs(
+                        2, seed -> simulation(mutant, hints, seed).run())
                 .untilFirst(first, SEEDS_MAX, mutant::isFoundIn, result -> result.violation()
                         .map(Violation::invariant)
                         .ifPresent(others::add));

@@ -131,7 +131,7 @@ final class RuleMutants {
                                                 : Optional.empty()))))),
                 Mutant.agent(
                         "promotes-beside-the-record",
-                        Invariant.BEST_CANDIDATE,
+                        Invariant.TIMELINE_FORWARD,
                         "what was true when the race was won is not asked again before the promotion",
                         (local, p) -> new RealAgent(AgentTrials.withRules(
                                 local,

@@ -162,6 +162,25 @@ record Setup(
                 writesMuch ? LARGE_COMMIT : PgServer.RECORD_BYTES);
     }
 
+    /** The same cluster with exactly these faults, at this mean interval. */
+    Setup with(Set<Fault> only, Duration gap) {
+        return new Setup(
+                seed,
+                mode,
+                nodes,
+                ttl,
+                loopWait,
+                retryTimeout,
+                slack,
+                resumesLeases,
+                rewinds,
+                only,
+                gap,
+                faultsFromStart,
+                tags,
+                commitBytes);
+    }
+
     /**
      * The store may end a lease early by up to half of its ttl, as Consul does. Consul grants no ttl below 10 s; the embedded
      * ZooKeeper ends leases at most a second early.

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 
 /**
  * Runs one seed: the cluster forms, faults happen while the invariants are checked after every event, all faults end, and then
@@ -75,6 +76,7 @@ final class Simulation {
     private Set<Fault> faults = Fault.covered();
     private Duration faultTime = Duration.ofMinutes(10);
     private Optional<Duration> converges = Optional.empty();
+    private UnaryOperator<Setup> focus = UnaryOperator.identity();
     private boolean keepTrace;
     private Mutant mutant = Mutant.NONE;
     private Optional<SimAgent.Maker> maker = Optional.empty();
@@ -105,6 +107,12 @@ final class Simulation {
         return this;
     }
 
+    /** Injects exactly these faults, at this mean interval, instead of those that the seed draws. */
+    Simulation focusedOn(Set<Fault> only, Duration gap) {
+        focus = drawn -> drawn.with(only, gap);
+        return this;
+    }
+
     Simulation converges(Duration within) {
         converges = Optional.of(within);
         return this;
@@ -126,7 +134,7 @@ final class Simulation {
     }
 
     Result run() {
-        Setup setup = Setup.draw(seed, Mode.draw(seed, mode), nodes, faults);
+        Setup setup = focus.apply(Setup.draw(seed, Mode.draw(seed, mode), nodes, faults));
         SimCluster cluster = new SimCluster(setup, maker.orElse(mutant.agents()::apply), mutant, keepTrace);
         Optional<Violation> violation = Optional.empty();
         try {

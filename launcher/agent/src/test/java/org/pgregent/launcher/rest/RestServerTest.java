@@ -95,7 +95,7 @@ class RestServerTest {
         List<Socket> idle = new ArrayList<>();
         try {
             while (idle.size() < 520) {
-                idle.add(new Socket("127.0.0.1", port));
+                idle.add(new Socket(InetAddress.getLoopbackAddress(), port));
             }
             assertThat(send("127.0.0.1", port, "GET /config", "").statusCode()).isEqualTo(200);
 
