@@ -32,8 +32,8 @@ final class StallWarnings {
             boolean late = waited.compareTo(PATIENCE) >= 0;
             stalls.put(remedy, new Stall(stall.firstNanos(), now.monotonicNanos(), late));
             return late && !stall.reported()
-                    ? Optional.of(
-                            "No progress for %d s: %s. %s".formatted(waited.toSeconds(), decision.because(), remedy))
+                    ? Optional.of("No progress for %d s: %s. %s"
+                            .formatted(waited.toSeconds(), decision.because().replaceFirst("\\.$", ""), remedy))
                     : Optional.empty();
         });
     }

@@ -111,7 +111,8 @@ public final class PgRewind {
                         environment,
                         deadline,
                         line -> copying.compareAndSet(false, line.contains(BEGINS_TO_COPY)));
-                LOG.info("pg_rewind exit code={}: {}", result.exitCode(), result.lastWords());
+                LOG.info("pg_rewind exit code={}", result.exitCode());
+                LOG.info("pg_rewind: {}", result.lastWords());
             } finally {
                 files.copies().restore(own);
             }

@@ -44,6 +44,7 @@ public final class Opening {
     public void await(PgConfigFiles.RunAs role, Deadline deadline) throws PostgresException, InterruptedException {
         int major = PgVersions.ofFolder(config.dataDir());
         Role wanted = role.standby() ? Role.REPLICA : Role.PRIMARY;
+        String trouble = "it has not answered yet";
         while (true) {
             Optional<ProcFs.Stat> postmaster = process.postmaster();
             if (postmaster.isEmpty()) {
@@ -66,10 +67,11 @@ public final class Opening {
                 wantsFormer = false;
                 return;
             }
+            // The last query has almost no time left, so the one before it tells more.
             if (deadline.hasPassed()) {
-                throw new PostgresException("PostgreSQL did not accept connections in time: "
-                        + answer.trouble().orElse("it is not yet a " + wanted));
+                throw new PostgresException("PostgreSQL did not accept connections in time: " + trouble);
             }
+            trouble = answer.trouble().orElse("it is not yet a " + wanted);
             deadline.pause(POLL);
         }
     }

@@ -70,7 +70,8 @@ class PowerFailureBadDaysIT {
             harness.awaitInLog(standby, "No progress for", "'pg_ctl promote'");
 
             assertThat(CtlProgram.byStore(standby, "", "pause").exit()).isZero();
-            harness.awaitInLog(standby, "PAUSE");
+            harness.await(
+                    "the pause", () -> harness.document(standby, "/patroni").containsKey("pause"));
             // This is what pg_ctl promote does.
             Files.createFile(standby.dataDir().resolve("promote"));
             ClusterHarness.signal(

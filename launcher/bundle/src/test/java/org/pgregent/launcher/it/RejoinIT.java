@@ -236,8 +236,18 @@ class RejoinIT {
             });
             harness.start(strange);
             harness.start(other);
+            // The quorum is founded only when all of its servers are up.
+            DemoNode last = harness.nodes().get(1);
+            Map<String, Object> complete = harness.cluster().configuration(last);
+            harness.edit(last, config -> {
+                config.remove("bootstrap");
+                return config;
+            });
+            harness.start(last);
             harness.await("it refuses", () -> harness.logOf(strange).contains("not empty"));
-            harness.start(harness.nodes().get(1));
+            harness.terminate(last);
+            harness.edit(last, config -> complete);
+            harness.start(last);
             harness.await("the others are there", () -> harness.client()
                     .members()
                     .map(Map::values)

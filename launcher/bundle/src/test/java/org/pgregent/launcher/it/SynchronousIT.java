@@ -58,6 +58,8 @@ class SynchronousIT {
 
             patch(harness, "{\"synchronous_mode\": \"quorum\"}");
             awaitVoters(harness, "/quorum", 2);
+            // A voter is added to the /sync key before it is added to the names.
+            harness.answer(leader, "SELECT 1 FROM pg_stat_replication WHERE sync_state = 'quorum' HAVING count(*) = 2");
             isAsCaptured(
                     harness,
                     "05-quorum",
