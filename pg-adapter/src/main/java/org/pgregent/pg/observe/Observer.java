@@ -120,7 +120,7 @@ public final class Observer {
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
-        Probe outcome = stopping ? Probe.SHUTTING_DOWN : outcome(answer, state);
+        Probe outcome = stopping ? Probe.SHUTTING_DOWN : outcome(answer, state, postmaster);
         boolean answered = outcome == Probe.ANSWERED;
         ReplayedTimeline.Corrected place = row.map(seen -> answered
                         ? wal(postmaster.orElseThrow().id(), seen, deadline)
@@ -214,7 +214,7 @@ public final class Observer {
         }
     }
 
-    private static Probe outcome(Optional<Answer> answer, Process state) {
+    private static Probe outcome(Optional<Answer> answer, Process state, Optional<ProcFs.Stat> postmaster) {
         if (state != Process.RUNNING) {
             return Probe.NO_ANSWER;
         }
@@ -222,7 +222,9 @@ public final class Observer {
             case ANSWERED -> Probe.ANSWERED;
             case FAILED -> Probe.NO_ANSWER;
             // NOT_OPEN here means that the server is ready, but listens elsewhere or has lost its socket file.
-            case REFUSED, ERROR, NOT_OPEN -> Probe.REJECTED;
+            // A postmaster that is killed during the login causes an error too.
+            case REFUSED, ERROR, NOT_OPEN ->
+                postmaster.filter(ProcFs::isAlive).isPresent() ? Probe.REJECTED : Probe.NO_ANSWER;
         };
     }
 

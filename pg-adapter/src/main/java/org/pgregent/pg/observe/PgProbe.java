@@ -166,9 +166,12 @@ public final class PgProbe implements AutoCloseable {
             if (isOpen(open)) {
                 return failed(e);
             }
+            if (!connection.compareAndSet(open, null)) {
+                // This error does not come from the server, so it must not count as a sign of life.
+                return Answer.without(Outcome.FAILED, "the agent closed its connection during the status query");
+            }
             // An administrator may have terminated the session. A new connection shows the state of the server.
-            boolean terminated = connection.compareAndSet(open, null) && kept != null;
-            return terminated && !isTimeout(e) ? query(major) : failed(e);
+            return kept != null && !isTimeout(e) ? query(major) : failed(e);
         }
     }
 
