@@ -90,7 +90,7 @@ final class EmbeddedPeer {
             QuorumFiles.replace(myid, id + "\n");
         } else if (!owner.equals(id)) {
             throw new IOException(settings.dataDir() + " belongs to server " + owner + ", not to " + id
-                    + "; give each server a folder of its own");
+                    + "; give each server its own data_dir");
         }
     }
 

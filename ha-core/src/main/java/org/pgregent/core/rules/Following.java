@@ -93,7 +93,7 @@ final class Following {
                 && s.postgres().wal().shortage().isEmpty();
     }
 
-    /** What helps a standby that has received no WAL for one ttl although the leader is up; empty in all other cases. */
+    /** The remedy for a standby that has received no WAL for one ttl although the leader is up; empty in all other cases. */
     static Optional<String> remedy(Situation s) {
         boolean stands = s.memory()
                 .race()

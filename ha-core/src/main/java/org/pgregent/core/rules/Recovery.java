@@ -225,8 +225,8 @@ final class Recovery {
                         new Action.RemoveData(leader.get()),
                         "reinitializing due to diverged timelines: " + twinOf(control))
                 : s.waitBecause(twinOf(control)
-                        + ", which pg_rewind cannot mend. The data folder is kept as it is: reinitialise this node, or allow"
-                        + " the removal of the data folder in the dynamic configuration. If the other one was this node under a former"
+                        + ", which pg_rewind cannot mend. The data directory is kept as it is: reinitialise this node, or allow"
+                        + " the removal of the data directory in the dynamic configuration. If the other one was this node under a former"
                         + " name, delete the history key instead");
     }
 
