@@ -1,5 +1,6 @@
 package org.pgregent.dcs.zookeeper;
 
+import java.io.FileNotFoundException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -37,6 +38,9 @@ final class EmbeddedPeer {
     private static final Duration END = Duration.ofSeconds(15);
     private static final Duration ONE_LOOK = Duration.ofMillis(200);
 
+    /** ZooKeeper reports with this message, and with no exception class of its own, that it could not load its data. */
+    private static final String NOT_LOADED = "Unable to run quorum server";
+
     /** Keeps the peer that ZooKeeper makes, so that it can be ended whatever state its start has come to. */
     private static final class Main extends QuorumPeerMain {
         private final EmbeddedSettings settings;
@@ -59,6 +63,7 @@ final class EmbeddedPeer {
     private final DatadirCleanupManager cleanup;
     private final Thread thread;
     private final AtomicReference<String> death = new AtomicReference<>();
+    private volatile Optional<String> damage = Optional.empty();
     private volatile boolean closing;
 
     private EmbeddedPeer(EmbeddedSettings settings, QuorumPeerConfig config, boolean mayFound) {
@@ -154,7 +159,13 @@ final class EmbeddedPeer {
             died("its main thread ended");
         } catch (IOException | AdminServerException | RuntimeException | LinkageError e) {
             LOG.debug("the peer ended", e);
-            died(e.toString());
+            // A file that cannot be opened is not damaged: the process may lack the permission or a file descriptor.
+            if (String.valueOf(e.getMessage()).startsWith(NOT_LOADED)
+                    && e.getCause() instanceof IOException cause
+                    && !(cause instanceof FileNotFoundException)) {
+                damage = Optional.of(cause.toString());
+            }
+            died(e.getCause() == null ? e.toString() : e + ", caused by " + e.getCause());
         }
     }
 
@@ -188,6 +199,11 @@ final class EmbeddedPeer {
     /** Why it will never serve again, as far as it knows itself. */
     Optional<String> death() {
         return Optional.ofNullable(death.get());
+    }
+
+    /** The error with which its start failed, if the content of its files is the cause. */
+    Optional<String> damage() {
+        return damage;
     }
 
     /** Ends it; returns when its ports are free, or after a few seconds. */

@@ -3,8 +3,12 @@ package org.pgregent.dcs.zookeeper;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -101,12 +105,47 @@ final class PeerWatch {
             return;
         }
         doubtful = true;
-        LOG.warn("embedded ZooKeeper server {}: {}; starting it anew", settings.id(), wrong.get());
+        Optional<String> damage = peer.damage();
+        if (damage.isEmpty()) {
+            LOG.warn("embedded ZooKeeper server {}: {}; starting it anew", settings.id(), wrong.get());
+        }
         peer.close();
         peer = null;
+        damage.ifPresent(this::replaceDamagedData);
         if (!closing.await(pause.toMillis(), TimeUnit.MILLISECONDS)) {
             longerPause();
             begin();
+        }
+    }
+
+    /**
+     * Damaged files may hold transactions that this server has acknowledged, so it cannot go on with the readable part. It starts empty
+     * instead, and {@link CautiousPeer} keeps it from voting until it has the leader's data. Unless a majority serves without it, its files
+     * may be the only copy, and the operator decides.
+     */
+    private void replaceDamagedData(String damage) {
+        Set<Path> directories = new TreeSet<>(List.of(settings.dataDir(), settings.logDir()));
+        String problem = "Embedded ZooKeeper server %d cannot load its data from %s (%s)"
+                .formatted(settings.id(), directories, damage);
+        try {
+            if (!files.hasData()) {
+                LOG.warn("{}. It has acknowledged nothing, and starts again", problem);
+            } else if (othersServe() || Files.exists(files.permission())) {
+                LOG.warn(
+                        "{}. The files were moved to the subdirectory {}, which you can delete once this server is in the quorum again."
+                                + " It starts without data",
+                        problem,
+                        files.setDataAside(settings.logDir()));
+                pause = PAUSE_FIRST;
+            } else {
+                LOG.warn(
+                        "{}, and the other servers have no majority without it. Start them; it then copies their data. Only if they"
+                                + " cannot form a majority, and at the price of what only this server has stored, run: touch {}",
+                        problem,
+                        files.permission());
+            }
+        } catch (IOException e) {
+            LOG.error("{}, and the files could not be moved aside", problem, e);
         }
     }
 

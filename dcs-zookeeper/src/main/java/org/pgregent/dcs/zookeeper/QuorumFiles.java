@@ -2,12 +2,14 @@ package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
 import java.io.StringWriter;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -78,6 +80,28 @@ final class QuorumFiles {
                         aside);
             }
         }
+    }
+
+    /**
+     * Makes this server empty, as after a lost disk, by renaming the directories with its transaction logs, snapshots and epochs. The server
+     * ID and the agreed list of servers stay.
+     *
+     * <p>The order makes a crash harmless: {@link EmbeddedPeer#prepareFolders} refuses a server that has an epoch but no log directory.
+     *
+     * @return the new name of the directories
+     */
+    String setDataAside(Path logDir) throws IOException {
+        String name = "damaged-" + Instant.now().getEpochSecond();
+        for (Path parent : List.of(logDir, data)) {
+            // The second one is gone already if both are the same directory.
+            if (Files.exists(parent.resolve("version-2"))) {
+                Files.move(parent.resolve("version-2"), parent.resolve(name));
+                try (FileChannel directory = FileChannel.open(parent)) {
+                    directory.force(true);
+                }
+            }
+        }
+        return name;
     }
 
     private static boolean isOfAnEpoch(Path file) {

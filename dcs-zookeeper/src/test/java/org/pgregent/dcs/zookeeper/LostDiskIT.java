@@ -2,6 +2,8 @@ package org.pgregent.dcs.zookeeper;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.charset.StandardCharsets;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -165,6 +167,71 @@ class LostDiskIT {
                 assertThat(has(ensemble, "/it/new", server)).isTrue();
                 assertThat(has(ensemble, "/it/old", server)).isFalse();
             }
+        }
+    }
+
+    /** Zeroes the bytes of a key in the transaction log of a stopped server, as if that sector had not reached the disk. */
+    private static void tearRecordOf(String key, Ensemble ensemble, int server) throws Exception {
+        int torn = 0;
+        try (DirectoryStream<Path> logs =
+                Files.newDirectoryStream(ensemble.folder().resolve("peer" + server + "/version-2"), "log.*")) {
+            for (Path log : logs) {
+                String content = Files.readString(log, StandardCharsets.ISO_8859_1);
+                torn += content.contains(key) ? 1 : 0;
+                Files.writeString(log, content.replace(key, "\0".repeat(key.length())), StandardCharsets.ISO_8859_1);
+            }
+        }
+        assertThat(torn).as("logs with " + key).isOne();
+    }
+
+    @Test
+    void aServerWithATornLogWaitsForAMajorityAndThenCopiesItsData() throws Exception {
+        try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET))) {
+            ensemble.startAll();
+            ensemble.awaitQuorum(1, 2, 3);
+            ensemble.kill(2);
+            write(ensemble, "/it/of-1-and-3", 1, 3);
+            ensemble.killAll();
+            tearRecordOf("/it/of-1-and-3", ensemble, 3);
+            Path directory = ensemble.folder().resolve("peer3");
+
+            ensemble.start(2);
+            ensemble.start(3);
+            awaitLog(ensemble, 3, "CRC check failed), and the other servers have no majority without it", 2);
+            nothingIsServed(ensemble);
+            assertThat(directory).isDirectoryNotContaining("glob:**/damaged-*");
+
+            ensemble.start(1);
+            ensemble.awaitQuorum(1, 2, 3);
+            assertThat(has(ensemble, "/it/of-1-and-3", 3)).isTrue();
+            assertThat(directory).isDirectoryRecursivelyContaining("glob:**/damaged-*/log.*");
+            // It votes again.
+            ensemble.kill(1);
+            write(ensemble, "/it/after-all", 2, 3);
+        }
+    }
+
+    @Test
+    void ifTwoLogsAreTornTheCommandInTheLogRestoresTheQuorum() throws Exception {
+        try (Ensemble ensemble = ensemble(false)) {
+            ensemble.startAll();
+            ensemble.awaitQuorum(1, 2, 3);
+            write(ensemble, "/it/of-all", 1);
+            for (int server = 1; server <= 3; server++) {
+                assertThat(has(ensemble, "/it/of-all", server)).isTrue();
+            }
+            // A server acknowledges only what is in its log, and each write here needs both remaining servers.
+            ensemble.kill(1);
+            write(ensemble, "/it/of-2-and-3", 2, 3);
+            ensemble.killAll();
+            tearRecordOf("/it/of-2-and-3", ensemble, 2);
+            tearRecordOf("/it/of-2-and-3", ensemble, 3);
+
+            ensemble.startAll();
+            letVote(ensemble, 3);
+            ensemble.awaitQuorum(1, 2, 3);
+            assertThat(has(ensemble, "/it/of-all", 2)).isTrue();
+            assertThat(has(ensemble, "/it/of-2-and-3", 2)).isFalse();
         }
     }
 
