@@ -26,6 +26,7 @@ final class PeerProperties {
         properties.setProperty("autopurge.purgeInterval", "1");
         properties.setProperty("snapCount", "10000");
         properties.setProperty("preAllocSize", "4096");
+        properties.setProperty("serverCnxnFactory", BoundedConnections.class.getName());
         if (settings.peerPassword().isPresent()) {
             // Otherwise DIGEST-MD5 is ruled out. Names in certificates are then compared by ZooKeeper, not by Java.
             properties.setProperty("fips-mode", "false");

@@ -6,12 +6,16 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
@@ -192,6 +196,35 @@ class EmbeddedEnsembleIT {
             }
             assertThat(dcs.readAll("/it", CALL).get("/it/a").orElseThrow().text())
                     .isEqualTo("ours");
+        }
+    }
+
+    /** ZooKeeper admits 60 connections from one address, so they come from several. The server has a heap of 64 MB. */
+    @Test
+    void connectionsWithoutTheSecretCannotFillTheHeap() throws Exception {
+        List<Socket> strangers = new ArrayList<>();
+        try (Ensemble ensemble = started(1, Optional.of(Ensemble.SECRET));
+                Dcs dcs = ensemble.connect("n1", TTL)) {
+            assertThat(put(dcs, "/it/a", "small").written()).isTrue();
+            HostPort server = ensemble.client(1);
+            for (int i = 0; i < 200; i++) {
+                InetAddress source = InetAddress.getByName("127.0.0." + (2 + i % 4));
+                Socket stranger = new Socket(server.host(), server.port(), source, 0);
+                strangers.add(stranger);
+                stranger.getOutputStream()
+                        .write(ByteBuffer.allocate(Integer.BYTES)
+                                .putInt(1_000_000)
+                                .array());
+            }
+            for (Socket stranger : strangers) {
+                assertThat(stranger.getInputStream().read()).isEqualTo(-1);
+            }
+            assertThat(ensemble.log(1)).doesNotContain("OutOfMemoryError");
+            assertThat(put(dcs, "/it/a", "large".repeat(100_000)).written()).isTrue();
+        } finally {
+            for (Socket stranger : strangers) {
+                stranger.close();
+            }
         }
     }
 
