@@ -23,7 +23,7 @@ import org.apache.zookeeper.client.ZKClientConfig;
  */
 final class Carrier {
 
-    private static final int PREPARE_MS = 2000;
+    private static final int PREPARE_MIN_MS = 2000;
 
     /** A call that ZooKeeper answers with an event. */
     interface Call {
@@ -83,7 +83,7 @@ final class Carrier {
         return new OrderedHosts(
                 settings.hosts(),
                 Duration.ofMillis(ttlMs),
-                server -> tls.ifPresent(files -> files.beforeConnect(server, PREPARE_MS)));
+                server -> tls.ifPresent(files -> files.beforeConnect(server, Math.max(PREPARE_MIN_MS, ttlMs / 6))));
     }
 
     /** However often Curator asks, there is only the one. */

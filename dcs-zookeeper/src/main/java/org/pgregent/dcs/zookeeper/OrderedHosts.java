@@ -4,6 +4,8 @@ import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.apache.zookeeper.client.HostProvider;
@@ -11,12 +13,13 @@ import org.apache.zookeeper.client.HostProvider;
 /** The servers in the order they are to be tried, round and round. ZooKeeper's own provider shuffles them. */
 final class OrderedHosts implements HostProvider {
 
-    /** For a server among others to take a connection. One that is alive answers within milliseconds. */
-    private static final Duration CONNECT = Duration.ofSeconds(2);
+    private static final Duration CONNECT_MIN = Duration.ofSeconds(2);
+    private static final int ATTEMPTS_PER_TTL = 6;
 
     private final List<HostPort> hosts;
     private final Duration ttl;
     private final Consumer<HostPort> beforeConnect;
+    private final Map<HostPort, InetSocketAddress> lastAddresses = new ConcurrentHashMap<>();
     private int next;
     private int triedSinceConnected;
 
@@ -28,12 +31,15 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * ZooKeeper asks for this only to give each attempt to connect its share of the ttl. With the true number a single machine
-     * without power could take a third of it, and a healthy primary would run out of time beside servers that answer.
+     * ZooKeeper uses this only to divide the ttl into the time limit of one connection attempt. With the true number, one machine without
+     * power could take a third of the ttl, and a healthy primary would run out of time although other servers answer. A fixed limit would
+     * shut out a slow server for good. So an attempt gets a sixth of the ttl, as an answer does ({@link ZooKeeperSettings#answerLimit}).
+     * With the default timers that is half of {@code retry_timeout}, which leaves the other half for the next server.
      */
     @Override
     public int size() {
-        return hosts.size() == 1 ? 1 : Math.max(hosts.size(), Math.toIntExact(ttl.dividedBy(CONNECT)));
+        int attempts = (int) Math.min(ATTEMPTS_PER_TTL, ttl.dividedBy(CONNECT_MIN));
+        return hosts.size() == 1 ? 1 : Math.max(hosts.size(), attempts);
     }
 
     /** Looks the name up anew each time, since addresses change. After a whole round it waits, or a dead ensemble would be stormed. */
@@ -55,7 +61,8 @@ final class OrderedHosts implements HostProvider {
             }
         }
         beforeConnect.accept(host);
-        return host.resolve();
+        // While DNS is away, the last known address is used.
+        return lastAddresses.merge(host, host.resolve(), (last, now) -> now.isUnresolved() ? last : now);
     }
 
     @Override

@@ -178,6 +178,22 @@ class ExternalZooKeeperIT {
         }
     }
 
+    @Test
+    void aSessionIsOpenedIfAllServersNeedMoreThanTwoSecondsToAnswer() throws Exception {
+        plain();
+        Duration ttl = Duration.ofSeconds(30);
+        try (TcpProxy one = new TcpProxy(servers.clientPort(1));
+                TcpProxy other = new TcpProxy(servers.clientPort(1))) {
+            one.delay(Duration.ofMillis(1100));
+            other.delay(Duration.ofMillis(1100));
+            Map<String, Object> section =
+                    Map.of("hosts", List.of("127.0.0.1:" + one.port(), "127.0.0.1:" + other.port()));
+            try (Dcs dcs = new ZooKeeperProvider().connect(new DcsConfig("zookeeper", section, "n1", folder, ttl))) {
+                awaitWritten(dcs, "slowly");
+            }
+        }
+    }
+
     /** If the connection is lost for less than the ttl, the lease is kept. If the session has ended, the lease is lost. */
     @Test
     void aSuspendedSessionGoesOnAndALostOneIsLost() throws Exception {

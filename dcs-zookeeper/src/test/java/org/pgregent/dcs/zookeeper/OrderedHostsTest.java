@@ -20,9 +20,10 @@ class OrderedHostsTest {
     }
 
     @Test
-    void aDeadMachineTakesLittleOfTheTtl() {
-        assertThat(forOneAttempt(3, Duration.ofSeconds(30))).isEqualTo(Duration.ofSeconds(2));
-        assertThat(forOneAttempt(3, Duration.ofSeconds(300))).isEqualTo(Duration.ofSeconds(2));
+    void anAttemptGetsASixthOfTheTtl() {
+        assertThat(forOneAttempt(3, Duration.ofSeconds(30))).isEqualTo(Duration.ofSeconds(5));
+        assertThat(forOneAttempt(3, Duration.ofSeconds(300))).isEqualTo(Duration.ofSeconds(50));
+        assertThat(forOneAttempt(3, Duration.ofSeconds(8))).isEqualTo(Duration.ofSeconds(2));
         assertThat(forOneAttempt(5, Duration.ofSeconds(5))).isEqualTo(Duration.ofSeconds(1));
     }
 
