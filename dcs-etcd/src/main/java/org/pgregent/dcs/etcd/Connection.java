@@ -34,11 +34,16 @@ final class Connection {
         this.client = client;
     }
 
-    /** Connects only when it is used. A longer {@code ttl} allows for a slower server, so its pings may take longer too. */
-    static Connection open(Endpoint server, Tls tls, Optional<EtcdSettings.Login> login, Duration ttl)
+    /**
+     * Connects only when it is used. A longer {@code ttl} allows for a slower server, so its pings may take longer too.
+     *
+     * @param address where to connect; the certificate is checked against the name of {@code server} in any case
+     */
+    static Connection open(Endpoint server, Endpoint address, Tls tls, Optional<EtcdSettings.Login> login, Duration ttl)
             throws DcsRefusedException {
         ClientBuilder builder = Client.builder()
-                .target("dns:///" + server.authority())
+                .target("dns:///" + address.authority())
+                .authority(server.authority())
                 .loadBalancerPolicy("pick_first")
                 .waitForReady(false)
                 // The number of further attempts: a failed request is the caller's to judge.

@@ -68,7 +68,7 @@ final class Connector {
             reloadTls();
             if (current == null) {
                 Endpoint server = wanted != null && all.contains(wanted) ? wanted : all.get(0);
-                current = Connection.open(server, settings.tls(), login, ttl);
+                current = open(server);
                 LOG.debug("using etcd at {}", server);
             }
             connection = current;
@@ -79,6 +79,10 @@ final class Connector {
             afterChange.run();
         }
         return connection;
+    }
+
+    private Connection open(Endpoint server) throws DcsRefusedException {
+        return Connection.open(server, endpoints.withoutDnsIfAway(server), settings.tls(), login, ttl);
     }
 
     private void pause(List<Endpoint> all, DcsDeadline deadline) throws DcsException {
@@ -160,7 +164,7 @@ final class Connector {
             return;
         }
         try {
-            Connection next = Connection.open(current.server(), settings.tls(), login, ttl);
+            Connection next = open(current.server());
             LOG.info("{}: the TLS files have changed, connecting anew", settings.section());
             current.retire();
             current = next;

@@ -1,10 +1,16 @@
 package org.pgregent.dcs.etcd;
 
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -27,6 +33,8 @@ final class Endpoints {
     private final SrvLookup dns;
     private final HttpPages pages;
     private final Executor background;
+    private final Map<String, String> lastAddresses = new ConcurrentHashMap<>();
+    private final Map<String, CompletableFuture<?>> nameLookups = new HashMap<>();
     private volatile List<Endpoint> configured;
     private volatile List<Endpoint> members = List.of();
     private volatile CompletableFuture<List<Endpoint>> looking = CompletableFuture.completedFuture(List.of());
@@ -58,6 +66,36 @@ final class Endpoints {
             LOG.debug("etcd's members serve clients at {}", usable);
             members = usable;
         }
+    }
+
+    /**
+     * Returns the server at its last known IP address if the previous lookup of its name has failed or still hangs, and otherwise
+     * unchanged. An outage of DNS then does not prevent a reconnection. Each call starts the next lookup in the background.
+     */
+    synchronized Endpoint withoutDnsIfAway(Endpoint server) {
+        String name = server.host();
+        CompletableFuture<?> previous = nameLookups.getOrDefault(name, CompletableFuture.completedFuture(null));
+        boolean finished = previous.isDone();
+        if (finished) {
+            nameLookups.put(name, rememberAddress(name));
+        }
+        // The other servers may be needed for the first time while DNS is away.
+        configured.forEach(other -> nameLookups.computeIfAbsent(other.host(), this::rememberAddress));
+        return finished && !previous.isCompletedExceptionally()
+                ? server
+                : new Endpoint(lastAddresses.getOrDefault(name, name), server.port(), server.tls());
+    }
+
+    private CompletableFuture<?> rememberAddress(String name) {
+        return CompletableFuture.runAsync(
+                () -> {
+                    try {
+                        lastAddresses.put(name, InetAddress.getByName(name).getHostAddress());
+                    } catch (UnknownHostException e) {
+                        throw new UncheckedIOException(e);
+                    }
+                },
+                background);
     }
 
     /** Asks DNS again, in the background; an answer without servers changes nothing. */

@@ -4,12 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.dcs.etcd.Connected.CALL;
 
+import io.etcd.jetcd.ByteSequence;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.security.cert.CertificateException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -106,6 +110,29 @@ class TlsIT {
         Map<String, Object> section = right();
         section.put("hosts", List.of("localhost:" + server.clientProxy(0).port()));
         assertRefused(section, "etcd3.hosts", "localhost", "another name");
+    }
+
+    /** While DNS is away, the connection goes to the last known address of the server. */
+    @Test
+    void theCertificateIsCheckedAgainstTheConfiguredNameAndNotTheAddress() throws Exception {
+        Tls tls = EtcdSettings.parse("etcd3", right()).tls();
+        Endpoint certified = new Endpoint("127.0.0.1", server.clientProxy(0).port(), true);
+        Endpoint other = new Endpoint("localhost", certified.port(), true);
+        read(Connection.open(certified, other, tls, Optional.empty(), Connected.TTL));
+        assertThatThrownBy(() -> read(Connection.open(other, certified, tls, Optional.empty(), Connected.TTL)))
+                .hasRootCauseInstanceOf(CertificateException.class);
+    }
+
+    private static void read(Connection connection) throws Exception {
+        try {
+            connection
+                    .client()
+                    .getKVClient()
+                    .get(ByteSequence.from(new byte[] {'/'}))
+                    .get(CALL.toSeconds(), TimeUnit.SECONDS);
+        } finally {
+            connection.close();
+        }
     }
 
     @Test

@@ -2,9 +2,15 @@ package org.pgregent.launcher.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -33,6 +39,38 @@ class DcsBadDaysIT {
             long replaced = harness.await("writes on another node", () -> harness.nodesBut(primary).stream()
                     .anyMatch(node -> harness.writer(node).firstAfter(lost).isPresent()));
             System.out.printf("MEASURED failover with a slow etcd: %.1f s%n", (replaced - lost) / 1e9);
+        }
+    }
+
+    @Test
+    void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
+        Path names = Files.writeString(directory.resolve("hosts"), "127.0.0.1 localhost dcs.test\n");
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        // The agent's JVM resolves names from this file alone, and without a cache.
+        DemoNode.Host host = new DemoNode.Host(
+                "127.0.0.1",
+                List.of("env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0 -Djdk.net.hosts.file=" + names));
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("no-dns", List.of(host), DEFAULTS)
+                        // With use_proxies the agent does not learn the IP address from etcd's list of members.
+                        .withStore(
+                                "etcd3",
+                                Map.of(
+                                        "hosts",
+                                        "dcs.test:" + etcd.clientProxy(0).port(),
+                                        "use_proxies",
+                                        true))
+                        .started()) {
+            DemoNode primary = harness.leader();
+            String started = harness.answer(primary, OperationsIT.STARTED);
+            harness.startWriters();
+
+            Files.writeString(names, "127.0.0.1 localhost\n");
+            etcd.kill(0);
+            etcd.start(0);
+
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl()));
+            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
         }
     }
 }
