@@ -207,6 +207,12 @@ abstract class DcsFaultContract extends DcsLeaseContract {
             DcsContract.quiet(hints);
             int before = hints.get();
             fixture.outage();
+            // An HTTP client repeats a GET at once if its connection breaks, and would hide an outage that is over by
+            // then.
+            long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(3);
+            while (hints.get() == before && System.nanoTime() - end < 0) {
+                TimeUnit.MILLISECONDS.sleep(20);
+            }
             fixture.recover();
             eventually("a hint after the outage", fixture.recoveryTime(), () -> hints.get() > before);
             awaitService(watching);

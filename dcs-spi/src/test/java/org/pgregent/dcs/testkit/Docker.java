@@ -8,6 +8,9 @@ import java.lang.reflect.Field;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import org.testcontainers.dockerclient.DockerClientConfigUtils;
 import org.testcontainers.utility.DockerImageName;
 import org.testcontainers.utility.ResourceReaper;
 
@@ -52,6 +55,7 @@ public final class Docker {
             throw new IOException("bin/test-containers could not get Docker ready; its reason is in the output above");
         }
         cleanUpWithoutRegistry();
+        findHostWithoutRegistry();
         ready = true;
     }
 
@@ -70,6 +74,20 @@ public final class Docker {
             used.set(null, hook.newInstance());
         } catch (ReflectiveOperationException e) {
             throw new IOException("this version of Testcontainers is made otherwise; see the comment here", e);
+        }
+    }
+
+    /**
+     * If this process runs in a container, Testcontainers reaches published ports through the gateway of Docker's bridge. A newly
+     * installed Docker reports none, and Testcontainers would pull an image to find it. With no gateway it uses localhost.
+     */
+    private static void findHostWithoutRegistry() throws IOException {
+        try {
+            Field gateway = DockerClientConfigUtils.class.getDeclaredField("defaultGateway");
+            gateway.setAccessible(true);
+            AtomicReference.class.getMethod("set", Object.class).invoke(gateway.get(null), Optional.empty());
+        } catch (ReflectiveOperationException e) {
+            throw new IOException("this version of Testcontainers finds the host otherwise; see the comment here", e);
         }
     }
 }

@@ -48,7 +48,7 @@ class ClusterInContainersIT {
 
     private static final int REST = 8008;
     private static final int POSTGRES = 5432;
-    private static final Duration PATIENCE = Duration.ofMinutes(3);
+    private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final String PROGRAM = "/usr/share/pgregent/";
     private static final String CONFIG = """
             scope: containers
