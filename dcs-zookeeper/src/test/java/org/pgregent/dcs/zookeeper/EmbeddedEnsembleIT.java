@@ -155,7 +155,9 @@ class EmbeddedEnsembleIT {
 
     @Test
     void aServerWhosePortIsTakenServesOnceThePortIsFree() throws Exception {
-        try (Ensemble ensemble = new Ensemble(3, Optional.empty())) {
+        // The first start needs all servers.
+        try (Ensemble ensemble = started(3, Optional.empty())) {
+            ensemble.killAll();
             EmbeddedSettings.Server one =
                     EmbeddedSettings.Server.parse(ensemble.servers().get(0));
             for (HostPort taken : new HostPort[] {one.client(), one.election()}) {

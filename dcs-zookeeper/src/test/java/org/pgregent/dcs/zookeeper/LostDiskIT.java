@@ -2,6 +2,7 @@ package org.pgregent.dcs.zookeeper;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -37,6 +38,27 @@ class LostDiskIT {
         }
     }
 
+    /** A write returns when a majority has logged it. This waits for the third server, too. */
+    private static void writeToAll(Ensemble ensemble, String key) throws Exception {
+        write(ensemble, key, 1);
+        for (int server : List.of(1, 2, 3)) {
+            Ensemble.await("server " + server + " logs " + key, () -> logWith(key, ensemble, server)
+                    .isPresent());
+        }
+    }
+
+    private static Optional<Path> logWith(String key, Ensemble ensemble, int server) throws IOException {
+        try (DirectoryStream<Path> logs =
+                Files.newDirectoryStream(ensemble.folder().resolve("peer" + server + "/version-2"), "log.*")) {
+            for (Path log : logs) {
+                if (Files.readString(log, StandardCharsets.ISO_8859_1).contains(key)) {
+                    return Optional.of(log);
+                }
+            }
+        }
+        return Optional.empty();
+    }
+
     private static boolean has(Ensemble ensemble, String key, int server) throws Exception {
         try (Dcs dcs = ensemble.connect("n2", TTL, server)) {
             return dcs.readAll("/it", Duration.ofSeconds(20)).get(key).isPresent();
@@ -53,7 +75,7 @@ class LostDiskIT {
     private static void loseTheLastWriteButOnServer1(Ensemble ensemble) throws Exception {
         ensemble.startAll();
         ensemble.awaitQuorum(1, 2, 3);
-        write(ensemble, "/it/of-all", 1);
+        writeToAll(ensemble, "/it/of-all");
         ensemble.kill(2);
         write(ensemble, "/it/of-1-and-3", 1, 3);
         ensemble.killAll();
@@ -172,16 +194,9 @@ class LostDiskIT {
 
     /** Zeroes the bytes of a key in the transaction log of a stopped server, as if that sector had not reached the disk. */
     private static void tearRecordOf(String key, Ensemble ensemble, int server) throws Exception {
-        int torn = 0;
-        try (DirectoryStream<Path> logs =
-                Files.newDirectoryStream(ensemble.folder().resolve("peer" + server + "/version-2"), "log.*")) {
-            for (Path log : logs) {
-                String content = Files.readString(log, StandardCharsets.ISO_8859_1);
-                torn += content.contains(key) ? 1 : 0;
-                Files.writeString(log, content.replace(key, "\0".repeat(key.length())), StandardCharsets.ISO_8859_1);
-            }
-        }
-        assertThat(torn).as("logs with " + key).isOne();
+        Path log = logWith(key, ensemble, server).orElseThrow();
+        String torn = Files.readString(log, StandardCharsets.ISO_8859_1).replace(key, "\0".repeat(key.length()));
+        Files.writeString(log, torn, StandardCharsets.ISO_8859_1);
     }
 
     @Test
@@ -216,10 +231,7 @@ class LostDiskIT {
         try (Ensemble ensemble = ensemble(false)) {
             ensemble.startAll();
             ensemble.awaitQuorum(1, 2, 3);
-            write(ensemble, "/it/of-all", 1);
-            for (int server = 1; server <= 3; server++) {
-                assertThat(has(ensemble, "/it/of-all", server)).isTrue();
-            }
+            writeToAll(ensemble, "/it/of-all");
             // A server acknowledges only what is in its log, and each write here needs both remaining servers.
             ensemble.kill(1);
             write(ensemble, "/it/of-2-and-3", 2, 3);
