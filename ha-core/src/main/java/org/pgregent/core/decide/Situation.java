@@ -277,9 +277,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         if (node.tags().noStream()) {
             return Optional.empty();
         }
-        Optional<Upstream> chosen = node.tags()
-                .replicateFrom()
-                .filter(name -> !name.equals(me().value()))
+        Optional<Upstream> chosen = cluster.replicateFrom(me(), node.tags())
                 .flatMap(name -> cluster.members().stream()
                         .filter(m -> m.name().value().equals(name) && m.isRunning())
                         .findFirst())

@@ -75,6 +75,22 @@ public record ClusterView(
         return members.stream().filter(m -> m.name().equals(name)).findFirst();
     }
 
+    /** The member that these tags name in replicatefrom, unless the tags form a circle: then no WAL would reach any of its members. */
+    public Optional<String> replicateFrom(NodeName name, Tags tags) {
+        Optional<String> next = tags.replicateFrom();
+        for (int steps = 0; steps <= members.size(); steps++) {
+            if (next.equals(Optional.of(name.value()))) {
+                return Optional.empty();
+            }
+            next = next.flatMap(upstream -> members.stream()
+                            .filter(m -> m.name().value().equals(upstream))
+                            .findFirst())
+                    .filter(m -> !leaderMember().equals(Optional.of(m)))
+                    .flatMap(m -> m.tags().replicateFrom());
+        }
+        return tags.replicateFrom();
+    }
+
     /** Empty if the key is missing. */
     public FailsafeMap failsafeMap() {
         return failsafe.map(Versioned::value).orElse(FailsafeMap.EMPTY);

@@ -157,9 +157,8 @@ final class Maintenance {
 
     /** Whom it names, if that member is there; else it streams from the leader. */
     private static Optional<String> upstreamOf(Situation s, MemberView member) {
-        return member.tags().replicateFrom().filter(name -> s.cluster().members().stream()
-                .anyMatch(other ->
-                        other.name().value().equals(name) && !other.name().equals(member.name())));
+        return s.cluster().replicateFrom(member.name(), member.tags()).filter(name -> s.cluster().members().stream()
+                .anyMatch(other -> other.name().value().equals(name)));
     }
 
     /** Every promotable node keeps a slot for every other member, present or gone for less than member_slots_ttl. */

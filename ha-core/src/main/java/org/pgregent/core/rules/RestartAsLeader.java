@@ -39,7 +39,10 @@ final class RestartAsLeader {
         if (s.postgres().process() == Process.STARTING) {
             return leaderStarting(s, limit.minus(down));
         }
-        boolean late = limit.isZero() || down.compareTo(limit) > 0;
+        // Without pg_control no start is even tried, so primary_start_timeout would only prolong the outage.
+        boolean unreadable =
+                s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
+        boolean late = limit.isZero() || down.compareTo(limit) > 0 || unreadable;
         if (!late && endedByItself(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
             return promotedOnceMore(s);
         }

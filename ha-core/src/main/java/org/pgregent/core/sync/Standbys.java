@@ -43,9 +43,8 @@ public final class Standbys {
     private static boolean isEligible(Situation s, SyncView sync, MemberView member) {
         String name = member.name().value();
         // It is about to stream from that other member.
-        boolean cascaded = member.tags()
-                .replicateFrom()
-                .filter(upstream -> !upstream.equals(name))
+        boolean cascaded = s.cluster()
+                .replicateFrom(member.name(), member.tags())
                 .filter(upstream -> s.cluster().members().stream()
                         .anyMatch(other ->
                                 other.name().value().equals(upstream) && other.isRunning() && streams(s, other)))
