@@ -51,9 +51,13 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.Programs;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The PostgreSQL of one data folder on this machine. Run it as the user who owns the folder; PostgreSQL refuses root. */
 public final class PgPostgres implements Postgres, AutoCloseable {
+
+    private static final Logger LOG = LoggerFactory.getLogger(PgPostgres.class);
 
     private final PgConfig config;
     private final Programs programs;
@@ -135,7 +139,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 process,
                 controlData,
                 files,
-                skipped);
+                skipped,
+                sql);
         this.scripts = new PgScripts(config);
         this.server = new PgServer(
                 config,
@@ -311,7 +316,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (folder.state() == DataDir.INTERRUPTED) {
             // It may be a restored backup, and the only copy: it goes only if the source has the same cluster.
             timelineCheck.requireAnswerOf(
-                    source.orElseThrow(() -> new PostgresException(folder.interrupted())), deadline);
+                    source.orElseThrow(() -> new PostgresException(folder.interrupted())), Optional.empty(), deadline);
         }
         freshCopy.set(settings.synchronous().isPresent());
         replicas.run(settings, source, deadline);
@@ -326,7 +331,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void requireAnswerOf(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException {
         files.beforeConnecting(settings);
-        timelineCheck.requireAnswerOf(other, Deadline.in(timeout));
+        timelineCheck.requireAnswerOf(other, noted.systemId(), Deadline.in(timeout));
     }
 
     @Override
@@ -355,10 +360,25 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         Deadline deadline = Deadline.in(timeout);
         if (!folder.isHalfRewound()) {
             // pg_rewind recovers a crashed folder itself only from version 13 on, and never that of a standby.
-            recoverCrash(deadline.left());
+            recoverCrashWithAnyConfiguration(settings, deadline);
             rewind.archive(deadline);
         }
         rewind.toStandbyOf(settings, leader, deadline);
+    }
+
+    /** The files may have a value that prevents a start, such as a missing library, and that may have been corrected since. */
+    private void recoverCrashWithAnyConfiguration(PostgresSettings settings, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        try {
+            recoverCrash(deadline.left());
+        } catch (PostgresException e) {
+            boolean corrected = files.prepare(settings, files.role(), deadline);
+            if (files.takeBack(settings, files.role()).isEmpty() && !corrected) {
+                throw e;
+            }
+            LOG.warn("Repeating crash recovery with another configuration, because {}", e.getMessage());
+            recoverCrash(deadline.left());
+        }
     }
 
     @Override

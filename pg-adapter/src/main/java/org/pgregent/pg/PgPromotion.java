@@ -13,6 +13,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.process.ControlData;
@@ -35,12 +36,24 @@ final class PgPromotion {
     private static final Duration POLL = Duration.ofMillis(5);
     private static final Duration REPORT = Duration.ofSeconds(10);
 
+    /** A promotion that nothing holds up has usually ended by then. */
+    private static final Duration USUAL = Duration.ofSeconds(2);
+
+    /** PostgreSQL does not report which session is in the way, so this terminates all that are in a transaction. */
+    private static final String END_CONFLICTS = """
+            SELECT count(pg_terminate_backend(pid)) FROM pg_stat_get_activity(NULL)
+             WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()
+               AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup'
+                              AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'))
+            """;
+
     private final Path signalFile;
     private final Mark marker;
     private final PgProcess process;
     private final ControlData controlData;
     private final PgConfigFiles files;
     private final SkippedTimelines skipped;
+    private final LocalSql sql;
 
     /** The same fact as in the marker file, in case that cannot be read. */
     private volatile String signalled = "";
@@ -51,13 +64,15 @@ final class PgPromotion {
             PgProcess process,
             ControlData controlData,
             PgConfigFiles files,
-            SkippedTimelines skipped) {
+            SkippedTimelines skipped,
+            LocalSql sql) {
         this.signalFile = dataDir.resolve("promote");
         this.marker = marker;
         this.process = process;
         this.controlData = controlData;
         this.files = files;
         this.skipped = skipped;
+        this.sql = sql;
     }
 
     /**
@@ -85,7 +100,9 @@ final class PgPromotion {
         // The position is compared at least twice within the time limit.
         Duration interval = standstill.dividedBy(3).compareTo(REPORT) < 0 ? standstill.dividedBy(3) : REPORT;
         String place = "";
-        while (!awaitPromotion(postmaster, Deadline.in(interval), standstill)) {
+        while (!awaitPromotion(
+                postmaster, Deadline.in(interval).atMost(place.isEmpty() ? USUAL : interval), standstill)) {
+            endConflicts(Deadline.in(interval));
             String now = place(replayed.get(), controlData.read(Deadline.in(standstill)));
             if (!now.equals(place)) {
                 end = Deadline.in(standstill);
@@ -97,6 +114,19 @@ final class PgPromotion {
             LOG.info("still promoting: replayed up to {}", place);
         }
         LOG.info("PostgreSQL has been promoted");
+    }
+
+    /** Replay waits for conflicting queries during a promotion too: for max_standby_streaming_delay, which may be unlimited. */
+    private void endConflicts(Deadline deadline) throws InterruptedException {
+        try {
+            String count = sql.run(
+                    "checking for recovery conflicts", deadline, statement -> LocalSql.text(statement, END_CONFLICTS));
+            if (!"0".equals(count)) {
+                LOG.warn("Terminated {} sessions, because a recovery conflict held up the promotion", count);
+            }
+        } catch (PostgresException e) {
+            LOG.info("The promotion goes on after an error in {}", e.getMessage());
+        }
     }
 
     /** @param taken the timeline numbers that other nodes have taken */

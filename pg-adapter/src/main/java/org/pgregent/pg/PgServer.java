@@ -113,9 +113,9 @@ final class PgServer {
         // Making a standby's folder ready may take long; the server's time counts from its start on.
         Duration patience = deadline.left();
         Deadline ready = role.standby() ? Deadline.in(MAKING_READY) : deadline;
+        // A file may have been deleted by mistake, or a clone may have been interrupted before this step.
+        files.copies().restoreMissing();
         if (role.standby()) {
-            // A clone may have been stopped before this.
-            files.copies().restoreMissing();
             skipped.dropUnused();
         }
         rewind.requireWhole(controlData, ready);

@@ -13,7 +13,7 @@ class PgPromotionTest {
     @Test
     void onlyTheServerThatWasSeenAsPrimaryLosesItsMark(@TempDir Path folder) throws Exception {
         Path mark = Files.writeString(folder.resolve("promoting"), "12:345\n");
-        PgPromotion promotion = new PgPromotion(folder, new Mark(mark), null, null, null, null);
+        PgPromotion promotion = new PgPromotion(folder, new Mark(mark), null, null, null, null, null);
         promotion.isOver("12:344");
         assertThat(mark).as("an earlier server's view came late").exists();
         promotion.isOver("12:345");

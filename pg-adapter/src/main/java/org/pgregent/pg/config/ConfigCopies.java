@@ -90,14 +90,15 @@ public final class ConfigCopies {
         }
     }
 
-    /** The files' present content, for when a program is about to overwrite them with another node's. */
+    /** The present content of the files and their copies, for when a program is about to overwrite them with another node's. */
     public Map<Path, byte[]> contents() throws PostgresException {
         Map<Path, byte[]> contents = new LinkedHashMap<>();
         try {
             for (String name : names) {
-                Path file = configDir.resolve(name);
-                if (Files.exists(file)) {
-                    contents.put(file, Files.readAllBytes(file));
+                for (Path file : List.of(configDir.resolve(name), dataDir.resolve(name + SUFFIX))) {
+                    if (Files.exists(file)) {
+                        contents.put(file, Files.readAllBytes(file));
+                    }
                 }
             }
             return contents;

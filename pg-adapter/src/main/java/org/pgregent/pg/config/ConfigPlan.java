@@ -9,7 +9,9 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.pg.config.ConfigCheck.Complaint;
@@ -38,6 +40,9 @@ public record ConfigPlan(
 
     /** Anything else would be a syntax error, which keeps a server from starting. */
     private static final Pattern NAME = Pattern.compile("[a-z_][a-z0-9_$]*(\\.[a-z_][a-z0-9_$]*)*");
+
+    /** These directives can be given as parameters. */
+    private static final List<String> INCLUDES = List.of("include", "include_dir", "include_if_exists");
 
     private static final List<String> ROLES = List.of("_primary", "_replica");
 
@@ -225,8 +230,22 @@ public record ConfigPlan(
         return new ConfigPlan(others, controlled, recovery, customConf, hba, ident, warnings);
     }
 
+    /** With this file in place of all the user's files. */
     ConfigPlan including(String file) {
-        return new ConfigPlan(parameters, commandLine, recovery, Optional.of(file), hba, ident, warnings);
+        SortedMap<String, String> own = new TreeMap<>(parameters);
+        own.keySet().removeAll(INCLUDES);
+        return new ConfigPlan(own, commandLine, recovery, Optional.of(file), hba, ident, warnings);
+    }
+
+    /** PostgreSQL would ignore every reload, and would not start, if an included file or directory is missing. */
+    ConfigPlan withoutMissingIncludes(Predicate<String> isReadable) {
+        return mended(Stream.of("include", "include_dir")
+                .filter(name -> parameters.containsKey(name) && !isReadable.test(parameters.get(name)))
+                .map(name -> new Complaint(
+                        name,
+                        "it does not exist or cannot be read; correct that, and reload the agent",
+                        Optional.empty()))
+                .toList());
     }
 
     ConfigPlan withoutCustomConf(String why) {

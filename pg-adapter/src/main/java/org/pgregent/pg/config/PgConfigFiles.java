@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyNames;
@@ -270,7 +271,9 @@ public final class PgConfigFiles {
                     settings.synchronous().get().after(inFile, role.standby()).toString());
             plan = plan.withParameters(parameters, plan.commandLine());
         }
-        Optional<String> missing = plan.customConf().filter(file -> !Files.isReadable(base.resolveSibling(file)));
+        Predicate<String> isReadable = file -> Files.isReadable(base.resolveSibling(file));
+        plan = plan.withoutMissingIncludes(isReadable);
+        Optional<String> missing = plan.customConf().filter(isReadable.negate());
         return missing.isEmpty()
                 ? plan
                 : plan.withoutCustomConf("postgresql.custom_conf names " + missing.get()

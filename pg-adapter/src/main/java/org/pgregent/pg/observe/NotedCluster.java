@@ -32,6 +32,11 @@ public final class NotedCluster {
         return known.stream().findFirst();
     }
 
+    /** The last word of the note. */
+    public Optional<String> systemId() {
+        return get().map(note -> note.substring(note.lastIndexOf(' ') + 1));
+    }
+
     /** False if one of the machines has no such file. */
     public boolean isCopied() {
         return known.size() > 1 && machine.isPresent() && !known.get(1).equals(machine.get());

@@ -70,13 +70,24 @@ public final class TimelineCheck {
         }
     }
 
-    /** Asked before this node's own data goes: that server must be there, and have the same cluster. */
-    public void requireAnswerOf(Upstream other, Deadline deadline) throws PostgresException, InterruptedException {
+    /**
+     * Asked before this node's own data goes: that server must be there, and have the same cluster.
+     *
+     * @param noted the system identifier that the agent last saw here; it counts only if pg_control is damaged
+     */
+    public void requireAnswerOf(Upstream other, Optional<String> noted, Deadline deadline)
+            throws PostgresException, InterruptedException {
         String there = systemIdOf(other, deadline);
         if (!controlData.exists()) {
             return;
         }
-        String own = controlData.read(deadline).systemId().value();
+        String own;
+        try {
+            own = controlData.read(deadline).systemId().value();
+        } catch (PostgresException e) {
+            own = noted.orElseThrow(() -> e);
+            LOG.warn("Assuming the last known system identifier {}, because {}", own, e.getMessage());
+        }
         if (!own.equals(there)) {
             throw new PostgresException("the data folder stays as it is: it has the system identifier " + own + ", and "
                     + other.name() + " has " + there + ". If its data is not wanted, delete it by hand");

@@ -91,6 +91,15 @@ public final class DataFolder {
     public void beginFilling() throws PostgresException {
         fill(false);
         try {
+            // Both programs refuse a directory with this entry. fsck creates it again when it needs it.
+            Files.deleteIfExists(dataDir.resolve("lost+found"));
+        } catch (IOException e) {
+            throw new PostgresException(
+                    "cannot remove " + dataDir.resolve("lost+found")
+                            + ": empty it, or set postgresql.data_dir to a directory below the mount point",
+                    e);
+        }
+        try {
             if (!Files.isDirectory(dataDir)) {
                 Files.createDirectory(dataDir, PosixFilePermissions.asFileAttribute(AtomicFiles.PRIVATE_FOLDER));
             }
@@ -281,6 +290,7 @@ public final class DataFolder {
         if (state != DataDir.PRESENT) {
             throw new PostgresException("there is no complete data folder at " + dataDir + ", it is " + state);
         }
+        correctMode();
         takeIntoUse();
     }
 

@@ -8,8 +8,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.stream.Collectors;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.slf4j.Logger;
@@ -26,6 +28,9 @@ public final class PgProcess implements AutoCloseable {
 
     /** An orphan is reaped by process 1 when that finds time; measured: up to 1.8 s, or never. */
     private static final Duration REAP_PATIENCE = Duration.ofSeconds(3);
+
+    /** During a fast shutdown, the progress of the WAL senders is compared at this interval. */
+    private static final Duration SENDER_PATIENCE = Duration.ofSeconds(5);
 
     private final Programs programs;
     private final Path dataDir;
@@ -226,9 +231,7 @@ public final class PgProcess implements AutoCloseable {
         Optional<ProcFs.Stat> postmaster = postmaster();
         if (postmaster.isPresent() && mode == StopMode.FAST) {
             signal("INT", postmaster.get(), deadline);
-            if (!awaitEnd(postmaster.get(), deadline)) {
-                throw new PostgresException("PostgreSQL was asked to stop and did not in time");
-            }
+            awaitFastShutdown(postmaster.get(), deadline);
         } else if (postmaster.isPresent()) {
             askToQuit(postmaster.get(), quitPatience(deadline));
         }
@@ -237,6 +240,27 @@ public final class PgProcess implements AutoCloseable {
             deadline.require("stopping PostgreSQL: killed what hangs");
             killAll();
             deadline.pause(POLL);
+        }
+    }
+
+    private static void awaitFastShutdown(ProcFs.Stat postmaster, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Map<ProcessHandle, String> before = Map.of();
+        while (!awaitEnd(postmaster, deadline.atMost(SENDER_PATIENCE))) {
+            if (deadline.hasPassed()) {
+                throw new PostgresException("PostgreSQL was asked to stop and did not in time");
+            }
+            Map<ProcessHandle, String> titles = ProcessHandle.of(postmaster.pid()).stream()
+                    .flatMap(ProcessHandle::children)
+                    .collect(Collectors.toMap(child -> child, child -> ProcFs.title(child.pid())));
+            for (ProcessHandle sender : StalledSenders.among(before, titles)) {
+                LOG.warn(
+                        "Terminating process {}, because its client holds up the shutdown: {}",
+                        sender.pid(),
+                        titles.get(sender));
+                sender.destroy();
+            }
+            before = titles;
         }
     }
 

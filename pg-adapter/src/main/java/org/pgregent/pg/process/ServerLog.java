@@ -9,6 +9,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,6 +21,9 @@ public final class ServerLog {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServerLog.class);
     private static final long LIMIT_BYTES = 16 << 20;
+
+    private static final Pattern AFTERMATH = Pattern.compile(
+            ":  (the database system is |terminating any other active|(shutting down|aborting startup) due to startup process)");
 
     private final Path file;
     private final Path former;
@@ -75,11 +79,13 @@ public final class ServerLog {
         return Files.exists(file) && Files.size(file) > LIMIT_BYTES;
     }
 
-    /** The end of it. */
+    /** The last lines, without those that follow every failure and would hide its cause. */
     public String lastWords() {
         try {
-            List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
-            List<String> last = lines.subList(Math.max(0, lines.size() - 4), lines.size());
+            List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1).stream()
+                    .filter(AFTERMATH.asPredicate().negate())
+                    .toList();
+            List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
             return String.join(" | ", last) + " (more in " + file + ")";
         } catch (IOException e) {
             return "(and its output cannot be read: " + e.getMessage() + ")";

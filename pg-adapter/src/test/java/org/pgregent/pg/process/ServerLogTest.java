@@ -29,4 +29,14 @@ class ServerLogTest {
         assertThat(Files.getPosixFilePermissions(folder.resolve("postmaster.log.1")))
                 .isEqualTo(AtomicFiles.PRIVATE_FILE);
     }
+
+    @Test
+    void theLastWordsShowWhyAStartFailed(@TempDir Path folder) throws Exception {
+        Path file = folder.resolve("failed.log");
+        Files.writeString(
+                file,
+                "FATAL:  No space left on device\n" + "FATAL:  the database system is in recovery mode\n".repeat(9));
+
+        assertThat(new ServerLog(file).lastWords()).startsWith("FATAL:  No space left on device (more in ");
+    }
 }

@@ -1,0 +1,45 @@
+package org.pgregent.pg.process;
+
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.pgregent.core.model.Lsn;
+
+/**
+ * Finds the WAL senders that hold up a fast shutdown. PostgreSQL writes its shutdown checkpoint only after all logical subscribers have
+ * confirmed the last change and all other receivers read their WAL, and some never do. The server accepts no session by then, so
+ * only the process titles show the progress.
+ */
+final class StalledSenders {
+    private static final Pattern SENDER = Pattern.compile("postgres: (?:.*: )?walsender .*");
+    private static final Pattern POSITION = Pattern.compile(" streaming ([0-9A-F]{1,8}/[0-9A-F]{1,8})$");
+
+    private StalledSenders() {}
+
+    /**
+     * The senders whose title has not changed, except those that have sent the most WAL: their standbys must get the shutdown
+     * checkpoint. If no title shows a position, they cannot be told apart, and none is returned.
+     *
+     * @param before the titles of the server's processes some seconds ago
+     */
+    static <P> List<P> among(Map<P, String> before, Map<P, String> now) {
+        Optional<Lsn> furthest =
+                now.values().stream().flatMap(title -> position(title).stream()).max(Comparator.naturalOrder());
+        return now.entrySet().stream()
+                .filter(process -> SENDER.matcher(process.getValue()).matches()
+                        && process.getValue().equals(before.get(process.getKey()))
+                        && !position(process.getValue()).equals(furthest))
+                .map(Map.Entry::getKey)
+                .toList();
+    }
+
+    private static Optional<Lsn> position(String title) {
+        Matcher position = POSITION.matcher(title);
+        return SENDER.matcher(title).matches() && position.find()
+                ? Optional.of(Lsn.parse(position.group(1)))
+                : Optional.empty();
+    }
+}
