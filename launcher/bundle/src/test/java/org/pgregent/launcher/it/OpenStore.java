@@ -21,20 +21,21 @@ final class OpenStore {
     private OpenStore() {}
 
     static Dcs of(LocalCluster cluster) throws DcsException {
-        DcsProvider provider = ServiceLoader.load(DcsProvider.class).stream()
-                .map(ServiceLoader.Provider::get)
-                .filter(p -> p.name().equals("zookeeper"))
-                .findFirst()
-                .orElseThrow();
         List<String> hosts = cluster.nodes().stream()
                 .map(node -> "127.0.0.1:" + node.quorum().client())
                 .toList();
+        return of("zookeeper", "zookeeper", Map.of("hosts", hosts, "tick_time", 500), cluster);
+    }
+
+    /** Connects to another DCS, with the name and the content of its section in the agents' configuration. */
+    static Dcs of(String name, String section, Map<String, Object> settings, LocalCluster cluster) throws DcsException {
+        DcsProvider provider = ServiceLoader.load(DcsProvider.class).stream()
+                .map(ServiceLoader.Provider::get)
+                .filter(p -> p.name().equals(name))
+                .findFirst()
+                .orElseThrow();
         return patient(provider.connect(new DcsConfig(
-                "zookeeper",
-                Map.of("hosts", hosts, "tick_time", 500),
-                "test",
-                cluster.folder().resolve("test-store"),
-                Duration.ofSeconds(10))));
+                section, settings, "test", cluster.folder().resolve("test-store"), Duration.ofSeconds(10))));
     }
 
     /**
