@@ -102,7 +102,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new PgProcess(programs, config.dataDir(), config.folders().stateDir());
         this.controlData = new ControlData(programs, config.dataDir());
         this.probe = new PgProbe(connections);
-        this.sql = new LocalSql(connections);
+        this.sql = new LocalSql(
+                connections,
+                probe::connection,
+                () -> Files.exists(config.dataDir().resolve("standby.signal")));
         ConfigChanges changes = new ConfigChanges(sql);
         this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()), changes);
         this.newCluster = new NewCluster(
@@ -116,7 +119,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.replicas = new ReplicaCreation(
                 config, folder, new BaseBackup(config, programs, folder, passwords, connections), passwords);
         this.rewind = new PgRewind(config, folder, programs, files, passwords, connections);
-        this.crashRecovery = new CrashRecovery(programs, config.dataDir(), files, controlData);
+        this.crashRecovery =
+                new CrashRecovery(programs, config.dataDir(), config.folders().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
         this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
@@ -387,6 +391,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (crashRecovery.isBaseBackup()
                 || !wal.sufficesForHotStandby(controlData.listing(deadline, Duration.ZERO), deadline)) {
             recoverCrash(deadline.left());
+            crashRecovery.noteCheckpoint(deadline);
         }
     }
 
@@ -396,7 +401,11 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         process.requireStopped("recovering it");
         Deadline deadline = Deadline.in(timeout);
         process.clearTheWay(deadline);
+        boolean own = crashRecovery.endsWithOwnCheckpoint(deadline);
         crashRecovery.run(deadline);
+        if (own) {
+            crashRecovery.noteCheckpoint(deadline);
+        }
     }
 
     @Override
@@ -409,6 +418,15 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void removeData() throws PostgresException, InterruptedException {
         process.requireStopped("deleting it");
         folder.remove();
+    }
+
+    @Override
+    public void removeDivergedData(Duration timeout) throws PostgresException, InterruptedException {
+        if (crashRecovery.endsWithOwnCheckpoint(Deadline.in(timeout))) {
+            throw new PostgresException("the data directory is not removed automatically, because the checkpoint of its"
+                    + " crash recovery may be the only cause of the divergence; run regentctl reinit");
+        }
+        removeData();
     }
 
     @Override

@@ -75,6 +75,13 @@ class AfterCrashIT {
         crashDuringSubtransactions(70);
         assertThat(control(a).cleanlyShutDown()).isTrue();
         a.postgres.startReplica(NONE, Optional.empty(), LONG);
+        a.postgres.stop(StopMode.FAST, LONG);
+        assertThatThrownBy(() -> a.postgres.removeDivergedData(LONG)).hasMessageContaining("regentctl reinit");
+
+        a.postgres.startReplica(NONE, Optional.empty(), LONG);
+        a.postgres.promote(new Timeline(3), LONG);
+        a.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.removeDivergedData(LONG);
     }
 
     private void crashDuringSubtransactions(int count) throws Exception {

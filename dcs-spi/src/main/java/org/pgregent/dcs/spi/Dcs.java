@@ -45,6 +45,9 @@ public interface Dcs extends AutoCloseable {
      * with the ttl it has, even if another was asked for; so the keys may already be there. Only this call does so: reading and watching
      * keep no former lease alive.
      *
+     * <p>A lease that was granted before keeps its keys until it expires or is revoked, so that the caller can move them. It need not be
+     * renewable after this call has succeeded, but it is if this call fails.
+     *
      * @throws DcsRefusedException if the store cannot grant what is asked; the message names the setting to change
      */
     Lease grant(Duration ttl, Duration timeout) throws DcsException;

@@ -391,7 +391,9 @@ abstract class DcsLeaseContract extends DcsContractBase {
         Lease longer = grant(dcs, lasting().plusSeconds(2));
         assertThat(longer.ttl()).isGreaterThanOrEqualTo(lasting().plusSeconds(2));
         assertThat(renew(dcs, longer)).isTrue();
-        written(put(dcs, "a", "2", Expect.anything(), longer));
+        // A leader moves its key like this when ttl changes. If the key were gone in between, another node could take
+        // it.
+        written(put(dcs, "a", "2", Expect.at(entry(dcs, "a").orElseThrow().version()), longer));
         assertThat(entry(dcs, "a").orElseThrow().leaseId()).contains(longer.id());
     }
 }

@@ -81,15 +81,20 @@ final class Sessions {
         return formers.equals(Optional.of(session.name()));
     }
 
-    synchronized void givenOut() {
-        formers = Optional.empty();
+    /** Begins a session with another ttl. The one in use stays so until {@link #use}. */
+    synchronized Session another(Duration ttl) throws DcsUnavailableException {
+        requireOpen();
+        return new Session(settings, tls, ttl, Optional.empty(), watches::disturbed);
     }
 
-    /** A new session with another ttl. The former one must be over, or it would keep its keys until it runs out. */
-    synchronized Session renewed(Duration ttl) throws DcsUnavailableException {
+    /** The former session is left to expire with its keys. */
+    synchronized void use(Session next) throws DcsUnavailableException {
         requireOpen();
-        open(ttl, Optional.empty());
-        return current;
+        formers = Optional.empty();
+        if (next != current) {
+            current.putDown();
+            current = next;
+        }
     }
 
     /**

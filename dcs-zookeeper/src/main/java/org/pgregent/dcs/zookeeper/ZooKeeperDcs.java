@@ -123,16 +123,11 @@ final class ZooKeeperDcs implements Dcs {
     private Lease granted(Duration ttl, DcsDeadline deadline) throws DcsException {
         long before = System.nanoTime();
         while (true) {
-            Session session = sessions.toLease();
+            Session inUse = sessions.toLease();
+            boolean formers = sessions.isFormers(inUse);
+            Session session = formers || inUse.ttl().equals(ttl) ? inUse : sessions.another(ttl);
+            boolean used = session == inUse;
             try {
-                boolean formers = sessions.isFormers(session);
-                if (!formers && !session.ttl().equals(ttl)) {
-                    session.awaitConnected(deadline);
-                    if (!session.end(deadline)) {
-                        throw new DcsIndeterminateException("the session with the former ttl may not be over yet");
-                    }
-                    session = sessions.renewed(ttl);
-                }
                 session.awaitConnected(deadline);
                 Duration given = session.negotiatedTtl();
                 if (!formers && given.compareTo(ttl) < 0) {
@@ -149,12 +144,17 @@ final class ZooKeeperDcs implements Dcs {
                     confirm(session, deadline);
                 }
                 session.saved().write(stateDir);
-                sessions.givenOut();
+                sessions.use(session);
+                used = true;
                 return new Lease(session.name(), given, settings.slack());
             } catch (SessionEndedException ended) {
                 LOG.info("{}; opening another", ended.getMessage());
             } catch (IOException e) {
                 throw new DcsRefusedException("cannot keep the session in " + stateDir + "; make it writable", e);
+            } finally {
+                if (!used) {
+                    session.putDown();
+                }
             }
         }
     }

@@ -7,11 +7,14 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.locks.ReentrantLock;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailsafeView.Acceptance;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PeerAnswers;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
 import org.slf4j.Logger;
@@ -40,10 +43,12 @@ public final class Acceptances {
     /** @param binds for how long this node does not become primary, counted from the request's arrival */
     public record Answer(Outcome outcome, Duration binds) {}
 
+    private record Observed(ClusterView cluster, NodeName me, Settings settings) {}
+
     private final Failsafe port;
     private final Clock clock;
     private final Map<NodeName, Acceptance> accepted = new TreeMap<>();
-    private Optional<StatusBoard.Pass> last = Optional.empty();
+    private Optional<Observed> last = Optional.empty();
     private boolean leads;
 
     /** Guards {@link #noted}. The loop never waits for it. */
@@ -83,14 +88,18 @@ public final class Acceptances {
         if (leads) {
             return refused(Outcome.LEADS);
         }
-        StatusBoard.Pass pass = last.get();
-        boolean known = pass.cluster().failsafeMap().names(primary)
-                || pass.cluster().member(primary).isPresent();
-        if (!known || primary.equals(pass.node().name())) {
+        ClusterView cluster = last.get().cluster();
+        // An agent that was started during the outage may know no member. To accept only keeps it from leading.
+        boolean known = cluster.failsafeMap().names(primary)
+                || cluster.member(primary).isPresent()
+                || !cluster.reachable()
+                        && cluster.isBlank()
+                        && cluster.failsafe().isEmpty();
+        if (!known || primary.equals(last.get().me())) {
             return refused(Outcome.UNKNOWN_CALLER);
         }
         long now = clock.monotonicNanos();
-        Duration ttl = pass.settings().ttl();
+        Duration ttl = last.get().settings().ttl();
         // If ttl was lowered since the last request, the primary still counts on the former one.
         long left = Optional.ofNullable(accepted.get(primary))
                 .map(a -> a.untilNanos() - now)
@@ -123,7 +132,7 @@ public final class Acceptances {
 
     /** Example: n1 is cut off from Kubernetes and deleted by force. The new pod n1 cannot speak for the old one, which still writes. */
     private boolean hasMoved(NodeName primary) {
-        return last.map(StatusBoard.Pass::cluster)
+        return last.map(Observed::cluster)
                 .flatMap(cluster -> cluster.member(primary)
                         .flatMap(MemberView::apiUrl)
                         .filter(url ->
@@ -132,12 +141,10 @@ public final class Acceptances {
     }
 
     /** After each decision, before its action. */
-    void decided(StatusBoard.Pass pass) {
+    void observed(ClusterView cluster, NodeView node, Settings settings, boolean hasLeaderKey) {
         synchronized (this) {
-            last = Optional.of(pass);
-            leads = pass.node().mayBeWritable()
-                    || pass.cluster().reachable()
-                            && pass.decision().memory().leader().lease().isPresent();
+            last = Optional.of(new Observed(cluster, node.name(), settings));
+            leads = node.mayBeWritable() || cluster.reachable() && hasLeaderKey;
         }
         if (disk.tryLock()) {
             try {

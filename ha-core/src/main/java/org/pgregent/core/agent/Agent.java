@@ -175,11 +175,14 @@ public final class Agent implements AutoCloseable {
 
     /** One pass. What the world does wrong is in the views, not thrown. */
     public Duration step() {
+        if (board.last().isEmpty()) {
+            // The waits after a start count from here, because the caller may have waited for the DCS for long.
+            memory = Memory.startingAt(ports.clock().monotonicNanos());
+        }
         budget.begin(settings, failsafe.timeForPass(settings.ttl()).orElseGet(this::timeForThisPass));
         ClusterView cluster = askedOn.orElseGet(this::renewAndRead);
         readSettings(cluster);
-        NodeView node =
-                nodeReader.read(failsafe.timeForPostgres(budget.forPostgres()), effects.claim(), shutdownRequested);
+        NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()));
         lastSeenWritable = node.mayBeWritable();
         tellUsers(cluster, node);
         Now now = new Now(
@@ -201,7 +204,9 @@ public final class Agent implements AutoCloseable {
                 && askedOn.isPresent()
                 && node.peers().pending();
         askedOn = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
-        if (askedOn.isEmpty()) {
+        // Others wait for a silent primary only while its member key exists, so that key must not expire before the
+        // guard acts.
+        if (askedOn.isEmpty() && !guard.acknowledged().outlives(lease.view().writeRight())) {
             publish(cluster, node, decision, done);
         }
         note.keep(cluster, node);
@@ -210,6 +215,20 @@ public final class Agent implements AutoCloseable {
         }
         Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
         return budget.end(failsafe.sleep(untilTheStop(sleep, decision, now)));
+    }
+
+    /**
+     * Lets this node answer a primary in failsafe mode, for a caller that waits for the DCS before the first {@link #step}.
+     *
+     * @param lastKnown what a former process has saved
+     */
+    public void prepareForFailsafeRequests(ClusterView lastKnown) {
+        board.remember(lastKnown);
+        acceptances().observed(lastKnown, readNode(settings.retryTimeout()), settings, false);
+    }
+
+    private NodeView readNode(Duration timeout) {
+        return nodeReader.read(timeout, settings, effects.claim(), shutdownRequested);
     }
 
     private ClusterView renewAndRead() {
@@ -257,7 +276,7 @@ public final class Agent implements AutoCloseable {
     private Duration timeForThisPass() {
         long now = ports.clock().monotonicNanos();
         Duration left = lease.view().writeRight().leftAt(now);
-        boolean leads = memory.leader().lease().isPresent() && lease.view().isHeld();
+        boolean leads = holdsTheKey() && lease.view().isHeld();
         if (!leads && lastSeenWritable) {
             // A former process of this agent led: only the guard knows until when PostgreSQL may write.
             WriteRight adopted = ports.deadman().observe().writeRight(SafeTimes.of(settings.ttl()));
@@ -328,7 +347,7 @@ public final class Agent implements AutoCloseable {
     private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done) {
         boolean unchanged =
                 decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
-        NodeView node = unchanged ? before : nodeReader.read(budget.forPostgres(), effects.claim(), shutdownRequested);
+        NodeView node = unchanged ? before : readNode(budget.forPostgres());
         boolean noSync = decision.memory().standby().isUnfit();
         memberWriter.publish(
                 cluster,
@@ -361,9 +380,7 @@ public final class Agent implements AutoCloseable {
     /** The guard ends too, unless PostgreSQL may still be writable without an agent. */
     private void end() {
         LOG.info("{}", effects.ending().orElseThrow().message());
-        boolean writable = nodeReader
-                .read(Duration.ofSeconds(3), effects.claim(), shutdownRequested)
-                .mayBeWritable();
+        boolean writable = readNode(Duration.ofSeconds(3)).mayBeWritable();
         if (!writable || settings.paused()) {
             ports.deadman().disarm(Duration.ofSeconds(1));
             ports.deadman().quit(Duration.ofSeconds(2));

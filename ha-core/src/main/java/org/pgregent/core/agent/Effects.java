@@ -104,7 +104,10 @@ final class Effects {
         } else if (action instanceof Action.AcquireLeadership) {
             return acquire(Expect.absent(), c);
         } else if (action instanceof Action.TakeOverLeadership take) {
-            return acquire(Expect.at(new Version(take.seenVersion())), c);
+            // The deadline of the former lease may be near.
+            return acquire(Expect.at(new Version(take.seenVersion())), c) && (!guard.isArmed() || guard.arm());
+        } else if (action instanceof Action.ReplaceLease) {
+            return lease.replace(c.settings(), c.budget().forRenewal());
         } else if (action instanceof Action.ReleaseLeadership release) {
             return release(release.optime(), c);
         } else if (action instanceof Action.HandOver handOver) {

@@ -50,7 +50,11 @@ final class FailsafeKeeper {
     void decided(StatusBoard.Pass pass) {
         memory = pass.decision().memory().fencing().failsafe();
         storeAway = !pass.cluster().reachable();
-        acceptances.decided(pass);
+        acceptances.observed(
+                pass.cluster(),
+                pass.node(),
+                pass.settings(),
+                pass.decision().memory().leader().lease().isPresent());
     }
 
     /** As of the last decision. */

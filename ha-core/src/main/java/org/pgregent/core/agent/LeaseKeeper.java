@@ -44,6 +44,9 @@ final class LeaseKeeper {
     private Duration workingTtl = Duration.ofSeconds(30);
     private boolean renewedInThisPass;
 
+    /** After a failed {@link #replace}, the next attempt waits until then, so that it does not take every HA cycle. */
+    private Optional<Long> replaceNotBefore = Optional.empty();
+
     /** The last decision was made before that was known. The next one has to see it, and not another lease in its place. */
     private boolean lossUnseen;
 
@@ -54,6 +57,17 @@ final class LeaseKeeper {
 
     LeaseView view() {
         return view;
+    }
+
+    /** The same, with {@link LeaseView#outdated} set for these settings. */
+    LeaseView view(Settings settings) {
+        boolean outdated = isOutdated(settings)
+                && replaceNotBefore.map(at -> clock.monotonicNanos() - at >= 0).orElse(true);
+        return new LeaseView(view.id(), view.times(), view.renewedNanos(), view.lost(), view.trouble(), outdated);
+    }
+
+    private boolean isOutdated(Settings settings) {
+        return lease.isPresent() && !askedTtl.equals(wantedTtl(settings));
     }
 
     Optional<Lease> lease() {
@@ -77,8 +91,8 @@ final class LeaseKeeper {
     /**
      * At the start of a pass. True if the lease was granted or renewed just now.
      *
-     * @param keep a leader, or a node that may be writable, keeps its lease even when another ttl is wanted by
-     *     now: giving it up would cost it the key. It gets the new one when it leads no more.
+     * @param keep a leader, or a node that may be writable, does not revoke its lease when ttl has changed, because that would delete
+     *     the leader key; see {@link #replace}
      * @param urgent renew even if the usual interval has not passed
      */
     boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Duration timeout) {
@@ -88,7 +102,7 @@ final class LeaseKeeper {
             return false;
         }
         view = new LeaseView(view.id(), view.times(), view.renewedNanos(), false, view.trouble());
-        if (lease.isPresent() && !keep && !askedTtl.equals(wantedTtl(settings))) {
+        if (!keep && isOutdated(settings)) {
             return exchange(settings, timeout);
         }
         Duration every = view.times()
@@ -190,6 +204,22 @@ final class LeaseKeeper {
         // What the store gives now is what it can give.
         askedTtl = granted ? wantedTtl(settings) : askedTtl;
         return granted;
+    }
+
+    /**
+     * Gets a lease with the configured ttl, and leaves the present one to expire with its keys. If the DCS grants none, the present
+     * lease stays in use.
+     */
+    boolean replace(Settings settings, Duration timeout) throws DcsException {
+        Duration wanted = wantedTtl(settings);
+        replaceNotBefore = Optional.of(clock.monotonicNanos() + workingTtl.toNanos());
+        Lease next = dcs.grant(wanted, timeout);
+        replaceNotBefore = Optional.empty();
+        lease = Optional.empty();
+        view = LeaseView.NONE;
+        unproven = Optional.of(next);
+        askedTtl = wanted;
+        return proven(next, timeout);
     }
 
     /** What was granted may be a former process's lease taken up again, so only a renewal tells how long it lasts. */

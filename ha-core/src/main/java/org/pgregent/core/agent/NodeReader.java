@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Postgres;
 
@@ -45,7 +46,7 @@ final class NodeReader {
         this.note = note;
     }
 
-    NodeView read(Duration timeout, Optional<String> claim, boolean shutdownRequested) {
+    NodeView read(Duration timeout, Settings settings, Optional<String> claim, boolean shutdownRequested) {
         // The task first: what it did before it ended is then in the look at PostgreSQL, never the other way round.
         var task = tasks.view();
         PostgresView pg = postgres.observe(timeout);
@@ -55,7 +56,7 @@ final class NodeReader {
                 now.tags(),
                 bootstrap(now),
                 pg,
-                lease.view(),
+                lease.view(settings),
                 deadman.observe(),
                 task,
                 peers.view(),

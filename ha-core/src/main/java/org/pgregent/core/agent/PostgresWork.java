@@ -214,7 +214,7 @@ final class PostgresWork {
         } else if (task instanceof Action.RemoveData remove) {
             return work(() -> {
                 postgres.requireAnswerOf(pg, remove.survivor(), QUERY);
-                postgres.removeData();
+                postgres.removeDivergedData(QUERY);
             });
         }
         throw new IllegalStateException("no work for " + task);

@@ -49,6 +49,7 @@ public final class StatusBoard {
     private volatile Optional<Pass> last = Optional.empty();
     private final Deque<Change> changes = new ArrayDeque<>();
     private final List<Consumer<Pass>> listeners = new CopyOnWriteArrayList<>();
+    private volatile Optional<ClusterView> remembered = Optional.empty();
     private String complained = "";
 
     /** True if the sentence changed. */
@@ -87,6 +88,15 @@ public final class StatusBoard {
     /** Empty before the first pass. */
     public Optional<Pass> last() {
         return last;
+    }
+
+    void remember(ClusterView cluster) {
+        remembered = Optional.of(cluster);
+    }
+
+    /** The cluster as of the last HA cycle; before the first one, what a former process has saved. */
+    public Optional<ClusterView> cluster() {
+        return last.map(Pass::cluster).or(() -> remembered);
     }
 
     /** The time limit for DCS calls outside the HA cycle: {@code retry_timeout} as of the last cycle, or its default before the first. */

@@ -80,6 +80,9 @@ public sealed interface Action {
      */
     record RestartGuard(boolean leads) implements Action {}
 
+    /** Gets a lease with the configured ttl. The leader key stays on the former lease until {@link TakeOverLeadership}. */
+    record ReplaceLease() implements Action {}
+
     /** Tells the guard the deadline of the lease as it was last renewed. */
     record ArmGuard() implements Action {}
 

@@ -12,7 +12,7 @@ import org.pgregent.core.model.PostgresView.Control;
  * What this node remembers as leader.
  *
  * @param lease the lease on which this node led at its last decision
- * @param everLed this agent has led since it began, or since the store lost its data
+ * @param everLed this agent has led since it began, or since the DCS lost its data, or since it asked for a lease with another ttl
  * @param lastKept when this node last renewed its lease as leader
  * @param keptLast the last decision was to renew the lease as leader
  * @param brokenSince since when this node leads while its PostgreSQL is down or shows no sign of life
@@ -106,16 +106,17 @@ public record LeaderMemory(
 
     /** As if this agent had just begun, with a PostgreSQL that runs already. */
     public LeaderMemory neverLed() {
+        return notLedYet(Optional.empty());
+    }
+
+    /** The same, but this node still leads if its lease stays the same. */
+    public LeaderMemory adopting() {
+        return notLedYet(lease);
+    }
+
+    private LeaderMemory notLedYet(Optional<String> ledOn) {
         return new LeaderMemory(
-                Optional.empty(),
-                false,
-                lastKept,
-                keptLast,
-                brokenSince,
-                standbysAt,
-                letsLeaseEnd,
-                ledBeforeTheMode,
-                slotsSeen);
+                ledOn, false, lastKept, keptLast, brokenSince, standbysAt, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
     }
 
     public LeaderMemory keptAt(long nanos) {

@@ -2,7 +2,6 @@ package org.pgregent.core.decide;
 
 import java.util.Optional;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
@@ -12,12 +11,10 @@ import org.pgregent.core.model.Timeline;
  *
  * @param comparing the leader and timeline that a running comparison is about
  * @param verdict what the last comparison found
- * @param wroteCheckpoint crash recovery in single-user mode added a checkpoint that no other node may have received
  */
-public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdict, boolean wroteCheckpoint)
-        implements Memory.Part {
+public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdict) implements Memory.Part {
 
-    static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty(), false);
+    static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty());
 
     /** A leader on a timeline. */
     public record Rival(NodeName leader, Optional<Timeline> timeline) {}
@@ -35,10 +32,7 @@ public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdic
         boolean readOn = s.memory().race().hasNewPosition(s)
                 && s.postgres().isReplica()
                 && !s.postgres().isStreaming();
-        RecoveryMemory next = new RecoveryMemory(
-                comparing,
-                verdict.filter(v -> !readOn || v.divergence() != Divergence.NONE),
-                wroteCheckpoint && !s.postgres().isStreaming() && !s.postgres().isPrimary());
+        RecoveryMemory next = with(verdict.filter(v -> !readOn || v.divergence() != Divergence.NONE));
         return s.justEnded().map(task -> after(task, next, s)).orElse(next);
     }
 
@@ -50,24 +44,19 @@ public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdic
                 comparing(Optional.empty()).with(comparing.flatMap(rival -> task.divergence()
                         .filter(d -> d != Divergence.UNKNOWN)
                         .map(d -> new Verdict(rival, d, now, false))));
-            case CRASH_RECOVERY ->
-                new RecoveryMemory(
-                        comparing,
-                        Optional.empty(),
-                        s.postgres().control().filter(Control::cleanlyShutDown).isPresent());
             case REWIND -> done ? with(verdict.map(v -> new Verdict(v.rival(), Divergence.NONE, now, false))) : next;
             case REMOVE_DATA -> done ? with(Optional.empty()) : next;
-            case CLONE, REINITIALIZE -> with(Optional.empty());
+            case CLONE, REINITIALIZE, CRASH_RECOVERY -> with(Optional.empty());
             default -> task.kind().makesWritable() ? with(Optional.empty()) : next;
         };
     }
 
     private RecoveryMemory with(Optional<Verdict> found) {
-        return new RecoveryMemory(comparing, found, wroteCheckpoint);
+        return new RecoveryMemory(comparing, found);
     }
 
     public RecoveryMemory comparing(Optional<Rival> rival) {
-        return new RecoveryMemory(rival, verdict, wroteCheckpoint);
+        return new RecoveryMemory(rival, verdict);
     }
 
     /** PostgreSQL is restarted, for it does not stream although its WAL is part of the leader's. */

@@ -12,13 +12,15 @@ import java.util.Optional;
  * @param renewedNanos when the request of the last confirmed renewal was about to be sent (t0)
  * @param lost the store said, since the last decision, that this node's lease is gone
  * @param trouble why the last attempt to grant or renew failed, if it did
+ * @param outdated the lease was requested with another ttl than the one configured now
  */
 public record LeaseView(
         Optional<String> id,
         Optional<SafeTimes> times,
         Optional<Long> renewedNanos,
         boolean lost,
-        Optional<String> trouble) {
+        Optional<String> trouble,
+        boolean outdated) {
 
     public static final LeaseView NONE =
             new LeaseView(Optional.empty(), Optional.empty(), Optional.empty(), false, Optional.empty());
@@ -28,6 +30,15 @@ public record LeaseView(
         requireNonNull(times, "times");
         requireNonNull(renewedNanos, "renewedNanos");
         requireNonNull(trouble, "trouble");
+    }
+
+    public LeaseView(
+            Optional<String> id,
+            Optional<SafeTimes> times,
+            Optional<Long> renewedNanos,
+            boolean lost,
+            Optional<String> trouble) {
+        this(id, times, renewedNanos, lost, trouble, false);
     }
 
     public boolean isHeld() {

@@ -131,6 +131,11 @@ public interface Postgres {
     /** Deletes the stopped data folder. Only ever called because the configuration or a person asked for it. */
     void removeData() throws PostgresException, InterruptedException;
 
+    /** The same after a divergence. It fails if the checkpoint of {@link #recoverCrashIfNeeded} may be the only cause. */
+    default void removeDivergedData(Duration timeout) throws PostgresException, InterruptedException {
+        removeData();
+    }
+
     /** The same for a program that makes the next copy out of what is there: until that is done, the folder is unfinished. */
     default void leaveDataToCopy() throws PostgresException, InterruptedException {
         removeData();

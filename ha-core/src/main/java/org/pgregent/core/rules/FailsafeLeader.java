@@ -94,7 +94,10 @@ final class FailsafeLeader {
                 .flatMap(sync -> Stream.concat(sync.leader().stream(), sync.voters().stream())));
     }
 
-    /** The store gets one retry_timeout, so that a dead replica and one slow answer of the store do not stop a primary. */
+    /**
+     * The DCS gets one retry_timeout, so that a dead standby and one slow answer of the DCS do not stop a primary. A primary that all
+     * members have accepted before uses up that right, because the missing member may only be restarting.
+     */
     static Optional<Decision> notAccepted(Situation s) {
         if (s.cluster().reachable()
                 || !s.failsafe().isIn(FailsafeMemory.Phase.JUST_ENDED)
@@ -103,7 +106,7 @@ final class FailsafeLeader {
         }
         return s.failsafe()
                 .outage()
-                .filter(o -> !o.missing().isEmpty())
+                .filter(o -> !o.missing().isEmpty() && !o.right().exists())
                 .filter(o ->
                         s.now().since(o.sinceNanos()).compareTo(s.settings().retryTimeout()) >= 0)
                 .flatMap(o -> s.start(
@@ -114,7 +117,15 @@ final class FailsafeLeader {
 
     static Optional<Decision> askTheMembers(Situation s) {
         FailsafeMemory failsafe = s.failsafe();
-        boolean storeWorks = s.iLead() && s.lease().trouble().isEmpty();
+        // A round binds all standbys for one ttl, so there is none while the key is only being moved to a new lease.
+        boolean moving = s.myFormerSelfLeads()
+                && failsafe.outage().isEmpty()
+                && s.memory()
+                        .leader()
+                        .lastKept()
+                        .filter(at -> s.now().since(at).compareTo(s.settings().retryTimeout()) < 0)
+                        .isPresent();
+        boolean storeWorks = (s.iLead() || moving) && s.lease().trouble().isEmpty();
         if (storeWorks
                 || !failsafe.key().settled()
                 || !s.postgres().runsAsPrimary()

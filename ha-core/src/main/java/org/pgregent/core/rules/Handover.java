@@ -5,7 +5,6 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
@@ -16,9 +15,7 @@ import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Control;
-import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -26,8 +23,6 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
-import org.pgregent.core.race.Objection;
-import org.pgregent.core.race.Race;
 
 /**
  * The leader's part of a switchover or failover by hand: a checkpoint, a fast stop, a wait until another member has the record of
@@ -133,62 +128,7 @@ final class Handover {
         return s.order().filter(order -> !order.value().isSwitchover()).isPresent();
     }
 
-    /** A failover was requested while this leader's PostgreSQL is down, recovers from a crash, or hangs. */
-    static Optional<Decision> withoutPrimary(Situation s) {
-        Optional<Long> broken = s.memory().leader().brokenSince();
-        if (broken.isEmpty()
-                || !isFailover(s)
-                || s.memory().handover().progress().isPresent()
-                || s.node()
-                        .runningTask()
-                        .filter(task -> task.kind() != TaskKind.START_PRIMARY)
-                        .isPresent()) {
-            return Optional.empty();
-        }
-        FailoverRequest request = s.order().orElseThrow().value();
-        List<NodeName> candidates = Successor.candidates(s, request);
-        // One slow answer must not cost the clean shutdown that a running primary would get.
-        boolean mayAnswerSoon = s.postgres().process() == Process.RUNNING
-                && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
-        if (mayAnswerSoon || candidates.isEmpty() || refusal(s, request).isPresent()) {
-            return Optional.empty();
-        }
-        // A vote counts only if it was given after this node's last commit.
-        long since = Stream.of(
-                        broken,
-                        s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
-                        s.node().task().flatMap(TaskView::endedNanos))
-                .flatMap(Optional::stream)
-                .reduce((one, other) -> one - other > 0 ? one : other)
-                .orElseThrow();
-        if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty()
-                || !Successor.haveAnswered(s, Race.others(s))) {
-            return ask(s, request, Race.others(s), s.memory());
-        }
-        PeerAnswer answer = Successor.answer(s, candidates.get(0));
-        Optional<String> objection = Eligibility.unavailable(Candidate.of(answer))
-                .or(() -> Eligibility.misplaced(Candidate.of(answer), s.cluster(), s.settings()))
-                .map(Objection::ofMember)
-                .or(() -> Optional.of(
-                                "not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
-                        .filter(why -> !Race.hasAllCommits(s, answer)));
-        if (objection.isPresent()) {
-            return clear(s, notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
-        }
-        if (s.postgres().isStopped() && !s.busy()) {
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
-                    "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
-                    s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
-        }
-        return s.memory().failure(TaskKind.STOP).isPresent()
-                ? Optional.empty()
-                : s.start(
-                        new Action.StopPostgres(true),
-                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
-    }
-
-    /** The rule {@link #withoutPrimary} takes over from a hand-over that cannot end cleanly. */
+    /** {@link FailoverWithoutPrimary} takes over from a hand-over that cannot end cleanly. */
     private static Memory calledOff(Situation s) {
         return s.memory().with(s.memory().handover().calledOff());
     }
@@ -223,7 +163,7 @@ final class Handover {
         return Appointment.await(s, "switchover", request.get().scheduledAt().orElseThrow(), due.get());
     }
 
-    private static Optional<String> refusal(Situation s, FailoverRequest request) {
+    static Optional<String> refusal(Situation s, FailoverRequest request) {
         String words = request.words();
         if (s.memory().race().tookFor().equals(s.request().map(Versioned::version))) {
             return Optional.of("%s: ended, I am (%s), the leader".formatted(words, s.me()));
@@ -254,18 +194,18 @@ final class Handover {
                                 .formatted(request.words(), String.join(", ", modes)));
     }
 
-    private static String notPossible(FailoverRequest request, String why) {
+    static String notPossible(FailoverRequest request, String why) {
         return "%s: no healthy members found, %s is not possible: %s".formatted(request.words(), request.verb(), why);
     }
 
-    private static Optional<Decision> clear(Situation s, String why) {
+    static Optional<Decision> clear(Situation s, String why) {
         return s.then(
                 new Action.ClearFailover(s.request().orElseThrow().version()),
                 why,
                 s.memory().with(s.memory().handover().calledOff()));
     }
 
-    private static Optional<Decision> ask(Situation s, FailoverRequest request, List<NodeName> whom, Memory next) {
+    static Optional<Decision> ask(Situation s, FailoverRequest request, List<NodeName> whom, Memory next) {
         if (s.node().peers().pending()) {
             return s.thenSoon(request.words() + ": waiting for the members' answers", next, SOON);
         }

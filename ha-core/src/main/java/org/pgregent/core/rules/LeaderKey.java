@@ -22,7 +22,7 @@ import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 
-/** The leader key: kept on a lease that is renewed, and moved to the new lease after a restart of the agent. */
+/** The leader key: kept on a lease that is renewed, and moved to a new lease after a restart of the agent or a change of ttl. */
 final class LeaderKey {
 
     private LeaderKey() {}
@@ -47,7 +47,33 @@ final class LeaderKey {
         }
         return s.then(
                 new Action.TakeOverLeadership(s.cluster().leader().orElseThrow().version()),
-                "I am the leader but not owner of the lease: moving the key from that of a former process to mine");
+                "I am the leader but not owner of the lease: moving the key from my former lease to the present one");
+    }
+
+    /**
+     * The leader goes on as after a restart of the agent: the guard keeps the deadline of the former lease until {@link #formerSelf} has
+     * moved the key. That takes several requests, so it begins only after a recent renewal, which a slow DCS does not allow.
+     */
+    static Optional<Decision> ttlChanged(Situation s) {
+        if (!s.iLead()
+                || !s.lease().outdated()
+                || !s.postgres().isPrimary()
+                || !s.guardCovers()
+                || s.failsafe().outage().isPresent()
+                || s.order().isPresent()) {
+            return Optional.empty();
+        }
+        Duration sinceRenewal = s.now().since(s.lease().renewedNanos().orElseThrow());
+        return sinceRenewal
+                                .multipliedBy(8)
+                                .compareTo(s.lease().writeRight().leftAt(s.now().monotonicNanos()))
+                        > 0
+                ? Optional.empty()
+                : s.then(
+                        new Action.ReplaceLease(),
+                        "ttl is %d s now: getting another lease for the leader key"
+                                .formatted(s.settings().ttl().toSeconds()),
+                        s.memory().with(s.memory().leader().adopting()));
     }
 
     static Optional<Decision> keepTheKey(Situation s) {

@@ -176,11 +176,6 @@ final class Recovery {
         // remove_data_directory_on_diverged_timelines counts if pg_rewind is impossible, and also if it failed.
         boolean mayRemove = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore)
                 || s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
-        if (mayRemove && s.memory().recovery().wroteCheckpoint()) {
-            return s.waitBecause(
-                    diverged + ", perhaps only by the checkpoint of its crash recovery, so the data directory is not"
-                            + " removed automatically: reinitialise this node");
-        }
         if (mayRemove && !s.paused()) {
             if (s.backingOff(TaskKind.REMOVE_DATA)) {
                 return s.waitBecause(diverged + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
@@ -251,9 +246,15 @@ final class Recovery {
         boolean crashed =
                 s.postgres().control().filter(Control::crashedAsPrimary).isPresent()
                         && !s.postgres().standbySignal();
+        // As a standby it can at least follow a leader, and opens then.
+        boolean keepsFailing = s.memory()
+                .failure(TaskKind.CRASH_RECOVERY)
+                .filter(f -> f.times() >= 3)
+                .isPresent();
         boolean checked = s.node()
                 .task()
-                .filter(last -> last.kind() == TaskKind.CRASH_RECOVERY && last.phase() == TaskView.Phase.DONE)
+                .filter(last ->
+                        last.kind() == TaskKind.CRASH_RECOVERY && (last.phase() == TaskView.Phase.DONE || keepsFailing))
                 .isPresent();
         if (!crashed || checked) {
             return Optional.empty();

@@ -55,7 +55,7 @@ public final class RuleBook {
                     "The leader keeps its key",
                     always -> true,
                     rule(
-                            "after a restart of the agent its leader key is moved to the new lease",
+                            "after a restart of the agent or a change of ttl, the leader key is moved to the new lease",
                             LeaderKey::formerSelf),
                     rule(
                             "the leader renews its lease, tells the guard, and writes status and history",
@@ -83,7 +83,7 @@ public final class RuleBook {
                     rule("a restart was ordered", Restarts::ordered),
                     rule(
                                     "a failover was requested while the leader takes no writes: hand over at once",
-                                    Handover::withoutPrimary)
+                                    FailoverWithoutPrimary::requested)
                             .notInPause(),
                     rule("while a task runs, wait for it", RunningTask::inProgress)),
             chapter(
@@ -175,6 +175,8 @@ public final class RuleBook {
                     always -> true,
                     // Before what a replica finds to do in every pass: its slots move on with every write.
                     rule("a scheduled restart is due", Restarts::planned),
+                    rule("ttl was changed: the leader gets a new lease", LeaderKey::ttlChanged)
+                            .notInPause(),
                     rule("a changed configuration is applied", Maintenance::configuration),
                     rule("replication slots are created, moved and dropped", Maintenance::slots),
                     rule("a scheduled switchover is waited for", Handover::awaiting),

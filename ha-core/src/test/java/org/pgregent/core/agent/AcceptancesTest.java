@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.lang.reflect.Proxy;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -12,9 +11,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.cluster.ClusterLayout;
-import org.pgregent.core.decide.Action;
-import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.Memory;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -23,6 +20,7 @@ import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
@@ -54,9 +52,8 @@ class AcceptancesTest {
                 false,
                 List.of(),
                 Membership.NONE);
-        Decision decision = new Decision(new Action.Wait(), "no action", Memory.startingAt(0), TTL, "a rule");
-        acceptances.decided(
-                new StatusBoard.Pass(new ClusterLayout("/c").parse(store, 0), n2, null, decision, 0, Instant.EPOCH));
+        acceptances.observed(
+                new ClusterLayout("/c").parse(store, 0), n2, Settings.from(new DynamicConfig(Map.of()), TTL), false);
 
         acceptances.heard(new PeerAnswers(Optional.of(TTL.toNanos() / 2), false, List.of(PeerAnswer.down(N1))));
 

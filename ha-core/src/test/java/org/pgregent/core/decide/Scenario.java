@@ -47,7 +47,8 @@ import org.pgregent.core.model.Versioned;
  * member n2 primary lsn=100 tl=2                      (state=… tags=nofailover,clonefrom no-checkpoint; ours: runs this program;
  *                                                      outside: follows a primary that this store does not know;
  *                                                      apart: does not stream from this primary; promoted: is about to be primary)
- * node replica lsn=90 tl=1 lease=15s guard=armed      (lease=none|lost|TIME left before D - B; guard=absent|idle|armed)
+ * node replica lsn=90 tl=1 lease=15s guard=armed      (lease=none|lost|TIME left before D - B; guard=absent|idle|armed;
+ *                                                      old-ttl: the lease has another ttl than the configured one)
  * settings pause use_pg_rewind ttl=30
  * node … stranger                                     (was never a member here; upgraded: it was, with another identifier;
  *                                                      copied: on another machine; moved: of another scope)
@@ -481,7 +482,13 @@ final class Scenario {
         SafeTimes times = SafeTimes.of(Duration.ofSeconds(29));
         long stopAt = NOW + seconds(given).toNanos();
         long renewed = stopAt + times.stopMargin().toNanos() - times.safeTtl().toNanos();
-        return new LeaseView(Optional.of(LEASE), Optional.of(times), Optional.of(renewed), false, Optional.empty());
+        return new LeaseView(
+                Optional.of(LEASE),
+                Optional.of(times),
+                Optional.of(renewed),
+                false,
+                Optional.empty(),
+                node.has("old-ttl"));
     }
 
     private GuardView guard() {
@@ -558,7 +565,7 @@ final class Scenario {
                         Optional.empty()),
                 promotionMemory(),
                 handoverMemory(),
-                new RecoveryMemory(Optional.empty(), verdict(), memory.has("wroteCheckpoint")),
+                new RecoveryMemory(Optional.empty(), verdict()),
                 restartMemory(),
                 SyncWords.leader(memory, node),
                 SyncWords.standby(memory),

@@ -30,7 +30,7 @@ enum Fault {
     HAND_OVER,
     /** An operator restarts PostgreSQL on single nodes, or reinitialises them. */
     OPERATIONS,
-    /** An operator changes {@code ttl}. The leader keeps the lease it has. */
+    /** An operator changes {@code ttl}. The leader moves its key to a new lease. */
     TTL_CHANGED,
     /** The store loses all keys and leases. */
     STORE_WIPED,
@@ -53,6 +53,8 @@ enum Fault {
     LONG_RECOVERY,
     /** All machines lose power. The primary's comes back last, sometimes minutes after the others. */
     POWER_FAILURE,
+    /** The agent exits whenever it begins a task, even one that stops PostgreSQL, and is restarted. The guard has to cover that. */
+    NO_THREADS,
     /** Agent, PostgreSQL and guard are frozen for less than half of the guard's kill margin. */
     MACHINE_STALL,
     /** For minutes, the DCS answers every request late, but a renewal takes less than {@code retry_timeout}. */

@@ -127,6 +127,7 @@ final class Faults {
         cluster.liveness().disturbedUntil(until);
         switch (fault) {
             case AGENT_CRASH -> promoting().ifPresentOrElse(this::crashBriefly, () -> crash(victim));
+            case NO_THREADS -> say(victim, "the agent can start no thread", () -> victim.noThreadsUntil = until);
             case POSTGRES_CRASH -> crashPostgres(victim);
             case POSTGRES_SILENT -> failQueries(victim, until);
             case SUBTRANSACTIONS -> subtransactions(node);

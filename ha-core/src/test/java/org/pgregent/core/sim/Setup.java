@@ -55,8 +55,8 @@ record Setup(
             Fault.FOREIGN_FOLDER,
             Fault.FOLDER_UNREADABLE);
 
-    private static final Set<Fault> OF_RECOVERY =
-            EnumSet.of(Fault.SUBTRANSACTIONS, Fault.LONG_RECOVERY, Fault.POWER_FAILURE);
+    private static final Set<Fault> DRAWN_LAST =
+            EnumSet.of(Fault.SUBTRANSACTIONS, Fault.LONG_RECOVERY, Fault.POWER_FAILURE, Fault.NO_THREADS);
 
     private static final int[][] TIMES = {{30, 10, 10}, {20, 5, 5}, {20, 1, 3}, {25, 2, 5}, {30, 5, 10}, {20, 4, 7}};
 
@@ -91,7 +91,7 @@ record Setup(
                     || fault == Fault.OPERATIONS
                     || fault == Fault.LEADER_KEY_DELETED
                     || fault == Fault.SCRIPTS
-                    || OF_RECOVERY.contains(fault)
+                    || DRAWN_LAST.contains(fault)
                     || fault == Fault.SLOW_STORE
                     || DRAWN_LATE.contains(fault)) {
                 continue;
@@ -131,7 +131,7 @@ record Setup(
             }
         }
         SplittableRandom recovery = new SplittableRandom(seed * 67 + 29);
-        for (Fault fault : OF_RECOVERY) {
+        for (Fault fault : DRAWN_LAST) {
             if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !orderly) {
                 faults.add(fault);
             }

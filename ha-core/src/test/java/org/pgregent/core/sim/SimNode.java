@@ -29,6 +29,9 @@ final class SimNode {
     private boolean mayRestart = true;
     private int lives;
 
+    /** See {@link Fault#NO_THREADS}. */
+    long noThreadsUntil;
+
     /** The agent is down, or about to end, because of a fault or a person. */
     private boolean disturbed;
 

@@ -247,7 +247,7 @@ final class SimStore {
     /**
      * With {@code oneEach}, a machine has one lease at a time, like a ZooKeeper session. A new connection takes over the lease of
      * the former one, whatever its ttl, and from then on the store ignores the former connection. If a connection that already
-     * has a lease asks for another ttl, the old lease ends and its keys are deleted.
+     * has a lease asks for another ttl, it gets another lease.
      *
      * @param given this connection knows that it was given a lease
      */
@@ -255,10 +255,10 @@ final class SimStore {
         Optional<Lease> old =
                 oneEach ? Optional.ofNullable(lastLease.get(owner)).flatMap(memory::alive) : Optional.empty();
         if (old.isPresent() && connection >= listensFrom.getOrDefault(owner, 0)) {
-            boolean asItIs = old.get().ttl().equals(ttl) || !given && !resumesOnlyTheSameTtl;
-            if (!asItIs) {
+            boolean sameTtl = old.get().ttl().equals(ttl);
+            if (!sameTtl && !given && resumesOnlyTheSameTtl) {
                 memory.revoke(old.get());
-            } else if (memory.renew(old.get())) {
+            } else if ((sameTtl || !given) && memory.renew(old.get())) {
                 listensFrom.put(owner, connection);
                 return old.get();
             }

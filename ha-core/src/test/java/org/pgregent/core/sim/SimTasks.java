@@ -12,6 +12,11 @@ final class SimTasks extends SimPort implements Tasks {
 
     @Override
     public Handle run(String name, Runnable body) {
+        if (node.noThreadsUntil > scheduler.now()
+                && process.isAlive()
+                && node.guard().isSound()) {
+            Faults.restartAfter(node, 1_000_000_000L + chance.nextLong(2_000_000_000L));
+        }
         requireAlive();
         if (name.equals("PROMOTE")) {
             cluster.ledger().promotionDecided(node);

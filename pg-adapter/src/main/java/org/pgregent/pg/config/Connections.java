@@ -117,7 +117,12 @@ public final class Connections {
 
     /** To this node's own server, as superuser. */
     public Connection local(String applicationName, Deadline deadline) throws SQLException {
-        Properties properties = properties(here(users().superuser()), applicationName, deadline);
+        return local(applicationName, deadline, deadline);
+    }
+
+    /** The same with separate limits for the login and for statements. */
+    Connection local(String applicationName, Deadline login, Deadline deadline) throws SQLException {
+        Properties properties = properties(here(users().superuser()), applicationName, login);
         properties.setProperty("options", QUIET + deadline.leftMillis());
         return openLocal(config.network().socket(), properties);
     }

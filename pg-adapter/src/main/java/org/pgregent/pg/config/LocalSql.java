@@ -5,18 +5,25 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
+import org.postgresql.util.PSQLException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Short statements to this node's own server, each work on a connection of its own. */
+/**
+ * Runs statements on this node's own server, each piece of work on a new connection. If no login is possible, short work uses the
+ * heartbeat connection, which outlasts a changed password, a full connection table and a lock on pg_authid.
+ */
 public final class LocalSql {
 
     private static final Logger LOG = LoggerFactory.getLogger(LocalSql.class);
@@ -27,10 +34,17 @@ public final class LocalSql {
     /** The driver's own limits should end a call first, with a better message. */
     private static final Duration GRACE = Duration.ofSeconds(1);
 
-    private final Connections connections;
+    /** The limit for a login on a standby, whose locks may be those of a dead primary. */
+    private static final Duration LOGIN = Duration.ofSeconds(1);
 
-    public LocalSql(Connections connections) {
+    private final Connections connections;
+    private final Supplier<Optional<Connection>> heartbeat;
+    private final BooleanSupplier standby;
+
+    public LocalSql(Connections connections, Supplier<Optional<Connection>> heartbeat, BooleanSupplier standby) {
         this.connections = connections;
+        this.heartbeat = heartbeat;
+        this.standby = standby;
     }
 
     /** Something to do with a connection. */
@@ -39,11 +53,16 @@ public final class LocalSql {
     }
 
     public <T> T run(String what, Deadline deadline, Work<T> work) throws PostgresException, InterruptedException {
-        return runLong(what, deadline.atMost(SHORT), work);
+        return run(what, deadline.atMost(SHORT), heartbeat.get(), work);
     }
 
     /** For what may take as long as the deadline says, such as a checkpoint. */
     public <T> T runLong(String what, Deadline limit, Work<T> work) throws PostgresException, InterruptedException {
+        return run(what, limit, Optional.empty(), work);
+    }
+
+    private <T> T run(String what, Deadline limit, Optional<Connection> spare, Work<T> work)
+            throws PostgresException, InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
         }
@@ -51,7 +70,24 @@ public final class LocalSql {
         // connection.
         AtomicReference<Connection> open = new AtomicReference<>();
         FutureTask<T> task = new FutureTask<>(() -> {
-            try (Connection connection = connections.local("Patroni", limit)) {
+            Connection opened;
+            boolean impatient = spare.isPresent() && standby.getAsBoolean();
+            try {
+                opened = connections.local("Patroni", impatient ? limit.atMost(LOGIN) : limit, limit);
+            } catch (SQLException noLogin) {
+                // Callers rely on the postmaster having passed on an earlier SIGHUP. An error from the server proves
+                // that. On a
+                // standby no proof is needed, because the postmaster also passes on the later signal to promote.
+                boolean answered = noLogin instanceof PSQLException error && error.getServerErrorMessage() != null;
+                if (spare.isEmpty() || !(answered || impatient) || Thread.interrupted()) {
+                    throw noLogin;
+                }
+                LOG.debug("{}: using the heartbeat connection", what, noLogin);
+                try (Statement statement = spare.get().createStatement()) {
+                    return work.with(statement);
+                }
+            }
+            try (Connection connection = opened) {
                 open.set(connection);
                 if (Thread.interrupted()) {
                     // Cut while it was still connecting, which hears no interrupt.

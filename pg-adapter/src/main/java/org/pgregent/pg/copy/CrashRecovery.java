@@ -19,6 +19,7 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataFolder;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Mark;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
@@ -34,12 +35,14 @@ public final class CrashRecovery {
     private final Path dataDir;
     private final PgConfigFiles files;
     private final ControlData controlData;
+    private final Mark ownCheckpoint;
 
-    public CrashRecovery(Programs programs, Path dataDir, PgConfigFiles files, ControlData controlData) {
+    public CrashRecovery(Programs programs, Path dataDir, Path stateDir, PgConfigFiles files, ControlData controlData) {
         this.programs = programs;
         this.dataDir = dataDir;
         this.files = files;
         this.controlData = controlData;
+        this.ownCheckpoint = new Mark(stateDir.resolve("own-checkpoint"), dataDir);
     }
 
     public void run(Deadline deadline) throws PostgresException, InterruptedException {
@@ -74,6 +77,17 @@ public final class CrashRecovery {
         if (!after.cleanlyShutDown()) {
             throw new PostgresException("single-user recovery ended and left the folder '" + after.state() + "'");
         }
+    }
+
+    /** Records the checkpoint of {@link #run}, which makes this node diverge if another one is promoted before it. */
+    public void noteCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
+        ownCheckpoint.write(controlData.read(deadline).checkpoint().toString());
+    }
+
+    /** Whether the noted checkpoint is still the latest one. A standby that has diverged replays no later one. */
+    public boolean endsWithOwnCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
+        return ownCheckpoint.isSet()
+                && ownCheckpoint.has(controlData.read(deadline).checkpoint().toString());
     }
 
     /** Whether the data directory is a base backup, or the result of pg_rewind, that has not been started yet. */

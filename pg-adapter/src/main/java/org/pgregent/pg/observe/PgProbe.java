@@ -82,6 +82,11 @@ public final class PgProbe implements AutoCloseable {
         this.connections = connections;
     }
 
+    /** The heartbeat connection, if it is open. The driver runs one statement at a time, so other threads may use it for short ones. */
+    public Optional<Connection> connection() {
+        return Optional.ofNullable(connection.get()).filter(PgProbe::isOpen);
+    }
+
     /** The credentials or the address have changed, so the next query tries a new connection. */
     public void wayChanged() {
         wayChanged = true;

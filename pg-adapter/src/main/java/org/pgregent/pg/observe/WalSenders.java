@@ -23,13 +23,16 @@ public final class WalSenders {
     private static final Logger LOG = LoggerFactory.getLogger(WalSenders.class);
     private static final Duration POLL = Duration.ofMillis(5);
 
-    /** Each process that may go by former names: whether it is in its main loop, and whether it has handled an answer since. */
+    /**
+     * Each process that may go by former names: whether it is in its main loop, and whether it has handled an answer since. The
+     * statistics views would wait for a lock on pg_authid; see {@link ProbeRow#sql}.
+     */
     private static final String DOUBTFUL = """
             SELECT a.pid, a.backend_type,
                    a.wait_event IN ('WalSenderMain', 'CheckpointerMain', 'CheckpointWriteDelay')
                    OR a.wait_event IS NULL AND r.pid IS NULL AND current_setting('server_version_num')::int < 140000,
                    r.flush_lsn > '%s'
-            FROM pg_stat_activity a LEFT JOIN pg_stat_replication r USING (pid)
+            FROM pg_stat_get_activity(NULL) a LEFT JOIN pg_stat_get_wal_senders() r USING (pid)
             WHERE r.sync_priority > 0 AND NOT pg_is_in_recovery() OR %b AND a.backend_type = 'checkpointer'
             """;
 
@@ -71,8 +74,10 @@ public final class WalSenders {
             String end = LocalSql.text(
                     statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
             awaitProcesses(statement, DOUBTFUL.formatted(end, checkpointerToo), deadline);
-            statement.execute(PROMPT_AN_ANSWER);
-            tellOfLowered(statement);
+            if (!end.equals("0/0")) {
+                statement.execute(PROMPT_AN_ANSWER);
+                tellOfLowered(statement);
+            }
             return null;
         });
     }

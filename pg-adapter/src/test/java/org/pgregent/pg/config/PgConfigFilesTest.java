@@ -41,8 +41,10 @@ class PgConfigFilesTest {
                 config,
                 new PgPass(config.folders(), config.authentication()),
                 new ConfigCheck(programs, config.dataDir()),
-                new ConfigChanges(
-                        new LocalSql(new Connections(config, new PgPass(config.folders(), config.authentication())))));
+                new ConfigChanges(new LocalSql(
+                        new Connections(config, new PgPass(config.folders(), config.authentication())),
+                        Optional::empty,
+                        () -> false)));
     }
 
     @Test

@@ -20,8 +20,8 @@ class CrashRecoveryTest {
         Programs programs = new Programs(Optional.of(Path.of("/bin")), Map.of("postgres", "true"));
         PgConfig config = PgFixture.config(folder, "a", 5432, PgFixture.USERS);
         Files.createDirectories(config.dataDir());
-        CrashRecovery recovery =
-                new CrashRecovery(programs, config.dataDir(), new PgConfigFiles(config, null, null, null), null);
+        CrashRecovery recovery = new CrashRecovery(
+                programs, config.dataDir(), config.dataDir(), new PgConfigFiles(config, null, null, null), null);
         Files.writeString(config.dataDir().resolve("PG_VERSION"), "15\n");
         assertThat(recovery.command(Map.of())).contains("--wal_keep_size=2147483647");
         Files.writeString(config.dataDir().resolve("PG_VERSION"), "12\n");

@@ -73,7 +73,8 @@ public final class AgentDesk implements NodeDesk {
 
     @Override
     public boolean failsafeMode() {
-        return settings().map(Settings::failsafeMode).orElse(false);
+        // Before the first HA cycle, Acceptances decides by the saved configuration.
+        return settings().map(Settings::failsafeMode).orElse(true);
     }
 
     @Override

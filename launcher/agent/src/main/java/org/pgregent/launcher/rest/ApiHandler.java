@@ -55,6 +55,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final ExecutorService failsafe = threads("rest-failsafe");
 
     private volatile Map<String, String> headers;
+    private volatile boolean onlyFailsafe;
 
     ApiHandler(RestApi api, RestConfig config, SlowRequests slow) {
         this.api = api;
@@ -68,6 +69,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             thread.setDaemon(true);
             return thread;
         });
+    }
+
+    void answerOnlyFailsafe(boolean only) {
+        onlyFailsafe = only;
     }
 
     void reconfigure(RestConfig config) {
@@ -111,7 +116,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         // Before the answer is complete, for the next request may be read right after it.
         Exchange exchange = new Exchange(
                 request, response, Callback.from(() -> slow.awaits(connection), callback), caller(request));
-        if (CHANGING.contains(request.getMethod())) {
+        if (onlyFailsafe
+                && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
+            exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
+        } else if (CHANGING.contains(request.getMethod())) {
             // These wait for what they ask for, however long it takes: health checks must not wait behind them.
             request.addIdleTimeoutListener(timeout -> false);
             exchange.answerOn(exchange.path().equals("/failsafe") ? failsafe : changes, () -> change(exchange));

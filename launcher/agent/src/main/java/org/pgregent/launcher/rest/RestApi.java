@@ -98,7 +98,7 @@ public final class RestApi {
             OperationsApi operations,
             Meters meters,
             RestConfig config) {
-        this.access = new Access(() -> board.last().map(Pass::cluster), config.rights(), clientCertificates(config));
+        this.access = new Access(board::cluster, config.rights(), clientCertificates(config));
         this.own = new OwnApi(
                 local.name(),
                 board,

@@ -43,7 +43,27 @@ public final class RestServer implements AutoCloseable {
 
     /** @param patience how long a request may take to arrive */
     static RestServer start(RestConfig config, RestApi api, Duration patience) throws IOException {
-        RestServer rest = new RestServer(config, api, patience);
+        return start(config, new RestServer(config, api, patience));
+    }
+
+    /** Answers only {@code POST /failsafe} until {@link #serveAll}, because the agent knows nothing about the cluster yet. */
+    public static RestServer startForFailsafe(RestConfig config, RestApi api) throws IOException {
+        RestServer rest = new RestServer(config, api, PATIENCE);
+        rest.handler.answerOnlyFailsafe(true);
+        return start(config, rest);
+    }
+
+    /** Frees the address until {@link #serveAll}. */
+    public synchronized void stopListening() {
+        listener.close();
+    }
+
+    public synchronized void serveAll() throws IOException {
+        handler.answerOnlyFailsafe(false);
+        openAfterClose(listener, RELEASE_OURS);
+    }
+
+    private static RestServer start(RestConfig config, RestServer rest) throws IOException {
         try {
             rest.server.start();
             rest.listener.open();

@@ -35,12 +35,10 @@ final class DuplicateName {
     private final NodeName name;
     private final HttpPeers peers;
     private final Waker waker;
-    private final LeftRunning meanwhile;
 
     /**
      * @param store its kind, for the log
      * @param waker ends the wait between two tries, such as on a signal
-     * @param meanwhile is asked to look after each try that failed
      */
     DuplicateName(
             String store,
@@ -49,8 +47,7 @@ final class DuplicateName {
             ClusterLayout layout,
             NodeName name,
             HttpPeers peers,
-            Waker waker,
-            LeftRunning meanwhile) {
+            Waker waker) {
         this.store = store;
         this.dcs = dcs;
         this.retryTimeout = retryTimeout;
@@ -58,7 +55,18 @@ final class DuplicateName {
         this.name = name;
         this.peers = peers;
         this.waker = waker;
-        this.meanwhile = meanwhile;
+    }
+
+    /** The agent's work while it waits for the DCS. */
+    interface Outage {
+        /** Before each request, which may take long to fail. */
+        default void mayLast() throws ConfigException {}
+
+        /** After each request that failed. */
+        default void continues() throws InterruptedException {}
+
+        /** Before the address in the DCS is probed, so that this agent does not answer there itself. */
+        default void ended() {}
     }
 
     /**
@@ -66,12 +74,15 @@ final class DuplicateName {
      *
      * @throws ConfigException if the name is taken, or the store refuses us for good
      */
-    void check(BooleanSupplier cancelled) throws ConfigException, InterruptedException {
+    void check(BooleanSupplier cancelled, Outage outage) throws ConfigException, InterruptedException {
         String said = "";
         long waitingSaid = System.nanoTime() - SAY_AGAIN.toNanos();
         while (!cancelled.getAsBoolean()) {
+            outage.mayLast();
             try {
-                Optional<String> taken = namesake(read());
+                ClusterView cluster = read();
+                outage.ended();
+                Optional<String> taken = namesake(cluster);
                 if (taken.isPresent()) {
                     LOG.atError()
                             .addMarker(CRITICAL)
@@ -91,7 +102,7 @@ final class DuplicateName {
                     LOG.info("waiting on {}", store);
                     waitingSaid = System.nanoTime();
                 }
-                meanwhile.look();
+                outage.continues();
                 waker.await(RETRY);
             }
         }

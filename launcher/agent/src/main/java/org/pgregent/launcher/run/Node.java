@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.Agent;
+import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
@@ -96,7 +97,7 @@ public final class Node implements Work {
             postgres.beginAfterFormer();
             try {
                 dcs = Optional.of(injector.getInstance(Dcs.class));
-                injector.getInstance(DuplicateName.class).check(stopping::get);
+                injector.getInstance(DuplicateName.class).check(stopping::get, new WaitingForTheDcs());
                 if (stopping.get()) {
                     LOG.info("ending before the store was reached");
                     injector.getInstance(LeftRunning.class).endGuardIfStopped();
@@ -122,15 +123,53 @@ public final class Node implements Work {
         }
     }
 
+    private final class WaitingForTheDcs implements DuplicateName.Outage {
+
+        /** A primary in failsafe mode stops unless all members answer, so the REST API must not wait for the DCS then. */
+        @Override
+        public void mayLast() throws ConfigException {
+            if (!Wiring.lastKnown(injector.getInstance(LocalNode.class)).failsafeMode()) {
+                return;
+            }
+            agent.set(injector.getInstance(Agent.class));
+            agent.get()
+                    .prepareForFailsafeRequests(
+                            injector.getInstance(SavedFailsafeKey.class).read());
+            try {
+                if (rest.get() == null) {
+                    rest.set(RestServer.startForFailsafe(config.rest(), injector.getInstance(RestApi.class)));
+                }
+            } catch (IOException e) {
+                throw new ConfigException(e.getMessage());
+            }
+        }
+
+        @Override
+        public void continues() throws InterruptedException {
+            injector.getInstance(LeftRunning.class).look();
+        }
+
+        @Override
+        public void ended() {
+            Optional.ofNullable(rest.get()).ifPresent(RestServer::stopListening);
+        }
+    }
+
     private int runAgent(PgPostgres postgres) throws ConfigException {
         Agent created = injector.getInstance(Agent.class);
         agent.set(created);
         watchers.forEach(created.statusBoard()::onPass);
+        created.statusBoard().onPass(injector.getInstance(SavedFailsafeKey.class)::keep);
         created.statusBoard().onPass(injector.getInstance(ServerConfig.class)::onPass);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class)) {
             LOG.debug("with {}", services);
             refuseToStartLockedOut(postgres);
-            rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
+            RestServer early = rest.get();
+            if (early == null) {
+                rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
+            } else {
+                early.serveAll();
+            }
             catchUp();
             if (stopping.get()) {
                 created.requestShutdown();

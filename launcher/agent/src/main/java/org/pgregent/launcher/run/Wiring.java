@@ -142,7 +142,7 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    DuplicateName duplicateName(Dcs dcs, LocalNode local, HttpPeers peers, Waker waker, LeftRunning leftRunning) {
+    DuplicateName duplicateName(Dcs dcs, LocalNode local, HttpPeers peers, Waker waker) {
         // Whichever of its interfaces is used, people know it by one name.
         String store = config.store().section().equals("etcd3")
                 ? "etcd"
@@ -154,8 +154,13 @@ final class Wiring extends AbstractModule {
                 new ClusterLayout(local.basePath()),
                 local.name(),
                 peers,
-                waker,
-                leftRunning);
+                waker);
+    }
+
+    @Provides
+    @Singleton
+    SavedFailsafeKey savedFailsafeKey() throws IOException {
+        return new SavedFailsafeKey(config.own().privateFolder("launcher").resolve("failsafe-key"));
     }
 
     @Provides
@@ -170,7 +175,7 @@ final class Wiring extends AbstractModule {
         return new LeftRunning(postgres, deadman, own, lastKnown(local));
     }
 
-    private static Settings lastKnown(LocalNode local) {
+    static Settings lastKnown(LocalNode local) {
         Map<String, Object> dynamic =
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of());
         return Settings.from(new DynamicConfig(dynamic), local.shortestTtl());

@@ -10,7 +10,6 @@ import java.lang.reflect.Proxy;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -21,11 +20,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.Settings;
-import org.pgregent.core.port.Deadman;
-import org.pgregent.core.port.Postgres;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.tls.TlsFiles;
@@ -37,6 +32,8 @@ import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.rest.HttpPeers;
 
 class DuplicateNameTest {
+
+    private static final DuplicateName.Outage IDLE = new DuplicateName.Outage() {};
 
     private static <T> T unused(Class<T> port) {
         return port.cast(
@@ -70,13 +67,13 @@ class DuplicateNameTest {
                 Optional.empty(),
                 Duration.ofSeconds(1));
         try (Logged log = new Logged()) {
-            assertThatThrownBy(() -> start(dcs, new Waker()).check(() -> false))
+            assertThatThrownBy(() -> start(dcs, new Waker()).check(() -> false, IDLE))
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContainingAll("name 'n1'", url, "give this node another name");
             assertThat(log.lines()).contains("Can't start; there is already a node named 'n1' running");
 
             name.set(harmless);
-            assertThatCode(() -> start(dcs, new Waker()).check(() -> false))
+            assertThatCode(() -> start(dcs, new Waker()).check(() -> false, IDLE))
                     .as("another server has the former address of n1")
                     .doesNotThrowAnyException();
         } finally {
@@ -85,7 +82,6 @@ class DuplicateNameTest {
     }
 
     private static DuplicateName start(Dcs dcs, Waker waker) throws IOException {
-        Settings paused = Settings.from(new DynamicConfig(Map.of("pause", true)), Duration.ofSeconds(20));
         TlsFiles nothing = new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false);
         return new DuplicateName(
                 "etcd",
@@ -94,9 +90,7 @@ class DuplicateNameTest {
                 new ClusterLayout("/service/main"),
                 new NodeName("n1"),
                 new HttpPeers(nothing),
-                waker,
-                new LeftRunning(
-                        unused(Postgres.class), unused(Deadman.class), new OwnServer(Path.of("unused")), paused));
+                waker);
     }
 
     @Test
@@ -108,10 +102,12 @@ class DuplicateNameTest {
                 start(new FaultyDcs(new MemoryDcs(new MemoryStore(System::nanoTime)), network, false), waker);
         AtomicInteger tries = new AtomicInteger();
         try (Logged log = new Logged()) {
-            start.check(() -> {
-                waker.run();
-                return tries.incrementAndGet() > 3;
-            });
+            start.check(
+                    () -> {
+                        waker.run();
+                        return tries.incrementAndGet() > 3;
+                    },
+                    IDLE);
             assertThat(log.lines()).containsOnlyOnce("waiting on etcd").hasSize(2);
         }
     }

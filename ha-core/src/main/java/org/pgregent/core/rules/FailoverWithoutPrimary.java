@@ -1,0 +1,82 @@
+package org.pgregent.core.rules;
+
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.HandoverMemory;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.PostgresView.Process;
+import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.TaskView;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.Objection;
+import org.pgregent.core.race.Race;
+
+/** A failover was requested while this leader's PostgreSQL is down, recovers from a crash, or hangs. */
+final class FailoverWithoutPrimary {
+
+    private FailoverWithoutPrimary() {}
+
+    static Optional<Decision> requested(Situation s) {
+        Optional<Long> broken = s.memory().leader().brokenSince();
+        if (broken.isEmpty()
+                || !Handover.isFailover(s)
+                || s.memory().handover().progress().isPresent()
+                || s.node()
+                        .runningTask()
+                        .filter(task -> task.kind() != TaskKind.START_PRIMARY)
+                        .isPresent()) {
+            return Optional.empty();
+        }
+        FailoverRequest request = s.order().orElseThrow().value();
+        List<NodeName> candidates = Successor.candidates(s, request);
+        // One slow answer must not cost the clean shutdown that a running primary would get.
+        boolean mayAnswerSoon = s.postgres().process() == Process.RUNNING
+                && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
+        if (mayAnswerSoon
+                || candidates.isEmpty()
+                || Handover.refusal(s, request).isPresent()) {
+            return Optional.empty();
+        }
+        // A vote counts only if it was given after this node's last commit.
+        long since = Stream.of(
+                        broken,
+                        s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
+                        s.node().task().flatMap(TaskView::endedNanos))
+                .flatMap(Optional::stream)
+                .reduce((one, other) -> one - other > 0 ? one : other)
+                .orElseThrow();
+        if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty()
+                || !Successor.haveAnswered(s, Race.others(s))) {
+            return Handover.ask(s, request, Race.others(s), s.memory());
+        }
+        PeerAnswer answer = Successor.answer(s, candidates.get(0));
+        Optional<String> objection = Eligibility.unavailable(Candidate.of(answer))
+                .or(() -> Eligibility.misplaced(Candidate.of(answer), s.cluster(), s.settings()))
+                .map(Objection::ofMember)
+                .or(() -> Optional.of(
+                                "not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
+                        .filter(why -> !Race.hasAllCommits(s, answer)));
+        if (objection.isPresent()) {
+            return Handover.clear(
+                    s, Handover.notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
+        }
+        if (s.postgres().isStopped() && !s.busy()) {
+            return s.then(
+                    new Action.ReleaseLeadership(Optional.empty()),
+                    "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
+                    s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
+        }
+        return s.memory().failure(TaskKind.STOP).isPresent()
+                ? Optional.empty()
+                : s.start(
+                        new Action.StopPostgres(true),
+                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
+    }
+}

@@ -1,0 +1,58 @@
+package org.pgregent.launcher.run;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.Version;
+import org.pgregent.pg.process.AtomicFiles;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** A copy of the {@code /failsafe} key. An agent that starts during an outage of the DCS recognizes the primary by it. */
+final class SavedFailsafeKey {
+
+    private static final Logger LOG = LoggerFactory.getLogger(SavedFailsafeKey.class);
+
+    private final Path file;
+    private FailsafeMap saved = FailsafeMap.EMPTY;
+
+    SavedFailsafeKey(Path file) {
+        this.file = file;
+    }
+
+    void keep(StatusBoard.Pass pass) {
+        FailsafeMap now = pass.cluster().failsafeMap();
+        if (now.apiUrls().isEmpty() || now.equals(saved)) {
+            return;
+        }
+        saved = now;
+        try {
+            AtomicFiles.write(file, Json.spaced(now.apiUrls()), AtomicFiles.PRIVATE_FILE);
+        } catch (IOException e) {
+            LOG.warn("Cannot write {}, so do not restart this agent while the DCS is away: {}", file, e.toString());
+        }
+    }
+
+    /** A view of the cluster that has nothing but this key. */
+    ClusterView read() {
+        try {
+            ClusterLayout layout = new ClusterLayout("/saved");
+            DcsSnapshot.Entry key =
+                    new DcsSnapshot.Entry(Files.readAllBytes(file), new Version("saved"), Optional.empty());
+            return layout.parse(new DcsSnapshot(new TreeMap<>(Map.of(layout.failsafe(), key))), 0)
+                    .unreachable("the DCS has not been read yet");
+        } catch (IOException e) {
+            LOG.info("The members of the cluster are not known before the DCS answers: {}", e.toString());
+            return ClusterView.UNKNOWN;
+        }
+    }
+}
