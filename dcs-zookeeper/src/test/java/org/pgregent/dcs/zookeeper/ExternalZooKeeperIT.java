@@ -139,7 +139,8 @@ class ExternalZooKeeperIT {
                     .isTrue();
         }
         try (Stream<Path> files = Files.list(state)) {
-            assertThat(files.map(file -> file.getFileName().toString())).containsExactly("zookeeper.session");
+            assertThat(files.map(file -> file.getFileName().toString()))
+                    .containsExactlyInAnyOrder("zookeeper.session", "zookeeper.machine");
         }
         Path file = state.resolve("zookeeper.session");
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(file)))
@@ -305,7 +306,7 @@ class ExternalZooKeeperIT {
                     DcsUnavailableException.class,
                     dcs,
                     "127.0.0.1:" + nobody,
-                    "nobody listens",
+                    "nothing listens",
                     "zookeeper.hosts",
                     "start the server");
         }

@@ -11,6 +11,8 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -19,6 +21,56 @@ import org.pgregent.launcher.demo.LocalCluster;
 class DcsBadDaysIT {
 
     private static final LocalCluster.Timers DEFAULTS = new LocalCluster.Timers(30, 10, 10);
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void ttlIsRaisedAndLowered(boolean onEtcd) throws Exception {
+        // The first two leases would outlast every wait of this test.
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("ttl-" + onEtcd, 3, new LocalCluster.Timers(240, 1, 6))
+                        .withDynamic("failsafe_mode", true)) {
+            (onEtcd ? harness.withStore("etcd3", etcd.section()) : harness).started();
+            DemoNode primary = harness.leader();
+            String started = harness.answer(primary, OperationsIT.STARTED);
+            harness.startWriters();
+
+            for (int ttl : new int[] {300, 20}) {
+                SyncSteps.patch(harness, "{\"ttl\": " + ttl + "}");
+                String replaced = "ttl is " + ttl + " s now";
+                harness.await("the leader key to move", () -> harness.logOf(primary)
+                        .matches("(?s).*" + replaced + ".*moving the key.*the leader with the lock.*"));
+            }
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(25));
+            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
+            assertThat(harness.logOf(primary))
+                    .as("a round would keep the standbys from leading for 300 s")
+                    .doesNotContain("failsafe mode: asking");
+
+            harness.freezeAgent(primary);
+            DemoNode next = harness.awaitLeaderOtherThan(primary);
+            harness.awaitWritesOn(next, System.nanoTime());
+            harness.assertOneAfterTheOther(primary, next);
+        }
+    }
+
+    @Test
+    void ttlIsRaisedBecauseEtcdIsSlow() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("slow-etcd-ttl", 1, DEFAULTS)
+                        .withStore("etcd3", etcd.section())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            String started = harness.answer(primary, OperationsIT.STARTED);
+            harness.startWriters();
+
+            etcd.clientProxy(0).delay(Duration.ofMillis(1100));
+            SyncSteps.patch(harness, "{\"ttl\": 90, \"retry_timeout\": 30}");
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(2L * DEFAULTS.ttl()));
+            etcd.clientProxy(0).delay(Duration.ZERO);
+            harness.awaitInLog(primary, "ttl is 90 s now", "moving the key");
+            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
+        }
+    }
 
     @Test
     void etcdAnswersAfter2200Milliseconds() throws Exception {

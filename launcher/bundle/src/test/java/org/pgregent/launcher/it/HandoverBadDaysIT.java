@@ -142,17 +142,40 @@ class HandoverBadDaysIT {
         }
     }
 
+    private static void crashIntoEndlessRecovery(ClusterHarness harness, DemoNode primary) throws Exception {
+        // The startup process reads this file first, and waits for ever if it is a pipe.
+        Path file = primary.dataDir().resolve("pg_logical/replorigin_checkpoint");
+        Files.delete(file);
+        run("mkfifo", "-m", "666", file.toString());
+        harness.killPostgres(primary);
+        harness.awaitInLog(primary, "starting primary after failure");
+    }
+
+    @Test
+    void aFailoverDuringCrashRecoveryIsRefusedIfTheCandidateLacksSynchronousCommits() throws Exception {
+        try (ClusterHarness harness = SyncSteps.inMode(
+                        ClusterHarness.create("lacks-commits", 3, ClusterHarness.LASTING), "on")
+                .withDynamic("maximum_lag_on_failover", 1 << 30)
+                .started()) {
+            DemoNode primary = writing(harness);
+            DemoNode synchronous = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode behind = SyncSteps.awaitVoters(harness, "/async", 1).get(0);
+            SyncSteps.holdBackWal(harness, primary, behind);
+            SyncSteps.awaitWrites(harness);
+            crashIntoEndlessRecovery(harness, primary);
+
+            assertThat(failOver(harness, primary, behind)).startsWith("503").contains("all synchronous commits");
+            assertThat(failOver(harness, primary, synchronous)).startsWith("200");
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(synchronous);
+        }
+    }
+
     @Test
     void aFailoverIsCarriedOutDuringTheLeadersCrashRecovery() throws Exception {
         try (ClusterHarness harness = pair("endless-recovery").started()) {
             DemoNode primary = writing(harness);
             DemoNode standby = harness.nodesBut(primary).get(0);
-            // The startup process reads this file first, and waits for ever if it is a pipe.
-            Path file = primary.dataDir().resolve("pg_logical/replorigin_checkpoint");
-            Files.delete(file);
-            run("mkfifo", "-m", "666", file.toString());
-            harness.killPostgres(primary);
-            harness.awaitInLog(primary, "starting primary after failure");
+            crashIntoEndlessRecovery(harness, primary);
 
             assertThat(failOver(harness, primary, standby)).startsWith("200");
             assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);

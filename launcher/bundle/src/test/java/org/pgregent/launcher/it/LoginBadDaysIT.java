@@ -106,6 +106,17 @@ class LoginBadDaysIT {
         }
     }
 
+    @Test
+    void aStandbyIsPromotedInStrictModeAfterAPasswordChange() throws Exception {
+        try (ClusterHarness harness = cluster("password-strict-failover")) {
+            start(harness, "strict");
+            DemoNode first = harness.leader();
+            changePassword(harness, first);
+            harness.killAgentAndPostgres(first);
+            harness.assertOneAfterTheOther(first, SyncSteps.assertNoRowIsLost(harness));
+        }
+    }
+
     /** Not even a replication connection is possible, so the agent knows nothing about its server. */
     @Test
     void anAgentWithoutAnyValidPasswordRestartsWarnsAndHandsOver() throws Exception {
@@ -177,7 +188,7 @@ class LoginBadDaysIT {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"off", "quorum"})
+    @ValueSource(strings = {"off", "quorum", "strict"})
     void aStandbyIsPromotedWhileItHoldsTheDeadPrimarysLockOnPgAuthid(String mode) throws Exception {
         try (ClusterHarness harness = cluster("catalog-lock-" + mode)) {
             start(harness, mode);

@@ -21,6 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
 
 /** Three nodes in strict synchronous mode, each in a network namespace with its own DCS member and its own writing client. */
 @Timeout(900)
@@ -115,6 +116,32 @@ class NetworkBadDaysIT {
         }
     }
 
+    /** Without credentials, the new agent admits the primary by its address only. The ttl leaves time for the start on a slow machine. */
+    @Test
+    void aStandbysAgentIsRestartedWhileTheDcsIsAwayInFailsafeMode() throws Exception {
+        LocalCluster.Timers timers = new LocalCluster.Timers(45, 2, 5);
+        try (ClusterHarness harness = start(
+                ClusterHarness.create("failsafe-restart", network.hosts(), timers)
+                        .withDynamic("failsafe_mode", true),
+                Dcs.ETCD)) {
+            DemoNode standby = awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode primary = awaitWrites(harness);
+            String started = harness.answer(primary, OperationsIT.STARTED);
+            harness.await(
+                    "all members in /failsafe",
+                    () -> harness.document(standby, "/failsafe").size() == 3);
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(timers.retryTimeout() + 3));
+
+            etcd.forEach(ServerProcess::close);
+            harness.awaitInLog(primary, "failsafe mode is enabled and all members are accessible");
+            harness.killAgent(standby);
+            harness.start(standby);
+
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(timers.ttl()));
+            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
+        }
+    }
+
     @Test
     void thePrimaryCannotReachItsSynchronousStandby() throws Exception {
         try (ClusterHarness harness = start("standby-cut", Dcs.ETCD)) {
@@ -167,8 +194,11 @@ class NetworkBadDaysIT {
     }
 
     private ClusterHarness start(String name, Dcs dcs) throws Exception {
-        ClusterHarness harness = SyncSteps.inMode(
-                ClusterHarness.create(name + "-" + dcs, network.hosts(), ClusterHarness.STEADY), "strict");
+        return start(ClusterHarness.create(name + "-" + dcs, network.hosts(), ClusterHarness.STEADY), dcs);
+    }
+
+    private ClusterHarness start(ClusterHarness harness, Dcs dcs) throws Exception {
+        SyncSteps.inMode(harness, "strict");
         for (DemoNode node : harness.nodes()) {
             harness.edit(node, config -> {
                 ClusterHarness.section(config, "postgresql")

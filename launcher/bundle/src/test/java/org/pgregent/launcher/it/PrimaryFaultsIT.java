@@ -171,7 +171,7 @@ class PrimaryFaultsIT {
         }
     }
 
-    /** In the second round the lease still has the old ttl, and the leader key hangs on it (ADR 6). */
+    /** In the second round the agent is killed at about the time at which it moves the leader key to a lease with the new ttl. */
     @Test
     void anAgentThatIsBackInTimeGoesOnWithTheSamePostgresAlsoAfterTtlWasChanged() throws Exception {
         // The ttl is so long that the agent is back before the guard's deadline, even on a slow machine.

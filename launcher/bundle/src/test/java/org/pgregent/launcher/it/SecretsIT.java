@@ -222,7 +222,11 @@ class SecretsIT {
                 .startsWith("200 ");
         harness.awaitWhole();
         answers(harness);
-        // When this node comes back, it has to run pg_rewind.
+        // This node gets WAL that no standby has, so it has to run pg_rewind when it comes back.
+        for (DemoNode standby : harness.nodesBut(second)) {
+            SyncSteps.holdBackWal(harness, second, standby);
+        }
+        harness.execute(second, "CREATE TABLE diverged ()");
         harness.killAgentAndPostgres(second);
         harness.awaitLeaderOtherThan(second);
         harness.start(second);

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -122,8 +123,13 @@ class SynchronousIT {
             ClusterHarness harness, String situation, List<DemoNode> nodes, Stream<String> inStore) throws Exception {
         List<String> facts = new ArrayList<>(inStore.toList());
         for (DemoNode node : nodes) {
-            harness.await(node.name() + " has caught up", () -> !harness.document(node, "/patroni")
-                    .containsKey("regent_abstains"));
+            // If a restarted agent ran the quorum's leader, the DCS was away for a moment, and failsafe mode lasts for
+            // one ttl.
+            harness.await(
+                    node.name() + " to have caught up and left failsafe mode",
+                    () -> Collections.disjoint(
+                            harness.document(node, "/patroni").keySet(),
+                            List.of("regent_abstains", "failsafe_mode_is_active")));
             StringBuilder codes = new StringBuilder(node.name());
             for (String path : List.of("/primary", "/replica", "/read-only", "/sync", "/async", "/quorum")) {
                 codes.append(' ').append(path).append('=').append(SwitchoverIT.request(node, "GET", path, ""), 0, 3);
