@@ -110,6 +110,8 @@ final class Liveness {
         living.stream()
                 .filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable"))))
                 .filter(node -> REASONS.stream().noneMatch(node::says))
+                // An agent that exits for a reason and is restarted has given none yet in its first moments.
+                .filter(node -> node.hasDecided() || node.upNanos() > SECOND)
                 // Only a primary can send the WAL that such a standby needs; a former primary can write it itself.
                 .filter(node -> !node.postgres().awaitsSnapshot() || node.postgres().startedAloneAfterCrash)
                 // A node without data cannot lead; it waits for a leader to copy from.
