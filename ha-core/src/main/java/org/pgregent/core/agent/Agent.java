@@ -179,7 +179,8 @@ public final class Agent implements AutoCloseable {
             // The waits after a start count from here, because the caller may have waited for the DCS for long.
             memory = Memory.startingAt(ports.clock().monotonicNanos());
         }
-        budget.begin(settings, failsafe.timeForPass(settings.ttl()).orElseGet(this::timeForThisPass));
+        budget.begin(
+                settings, failsafe.timeForPass(settings.ttl(), budget.isSlow()).orElseGet(this::timeForThisPass));
         ClusterView cluster = askedOn.orElseGet(this::renewAndRead);
         readSettings(cluster);
         NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()));

@@ -77,13 +77,18 @@ final class FailsafeKeeper {
     /**
      * Half of the time until PostgreSQL must stop, so that a round fits in after a pass that waited for the store in vain. The pass that
      * counts a round does not call a store that was just away. Empty unless this primary can use failsafe mode.
+     *
+     * @param slowDcs a DCS that answers slowly gets all the time that a round does not need, or no renewal would succeed
      */
-    Optional<Duration> timeForPass(Duration most) {
+    Optional<Duration> timeForPass(Duration most, boolean slowDcs) {
         FailsafeView.Round round = ended.get();
         boolean toCount = round != null
                 && memory.isIn(FailsafeMemory.Phase.ASKING)
                 && memory.outage().orElseThrow().askedNanos() == round.beganNanos();
-        return toCount && storeAway ? Optional.of(Duration.ZERO) : share(2, most);
+        Duration beforeARound = slowDcs && !storeAway ? left().minus(SHORTEST_TIMEOUT) : Duration.ZERO;
+        return toCount && storeAway
+                ? Optional.of(Duration.ZERO)
+                : share(2, most).map(half -> half.compareTo(beforeARound) < 0 ? beforeARound : half);
     }
 
     /** Only a primary that answers begins a round, so PostgreSQL is asked even if the store has used up the pass. */
@@ -97,11 +102,15 @@ final class FailsafeKeeper {
         return share(memory.outage().isPresent() ? 4 : 2, wanted).orElse(wanted);
     }
 
+    private Duration left() {
+        return memory.ledOn().writeRight().or(right()).leftAt(clock.monotonicNanos());
+    }
+
     private Optional<Duration> share(int parts, Duration most) {
         if (!memory.key().settled() && !right().exists()) {
             return Optional.empty();
         }
-        Duration left = memory.ledOn().writeRight().or(right()).leftAt(clock.monotonicNanos());
+        Duration left = left();
         Duration part = left.dividedBy(parts).plus(LEAST);
         return left.isZero() && !right().exists()
                 ? Optional.empty()

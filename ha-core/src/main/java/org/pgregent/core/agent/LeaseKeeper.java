@@ -61,13 +61,14 @@ final class LeaseKeeper {
 
     /** The same, with {@link LeaseView#outdated} set for these settings. */
     LeaseView view(Settings settings) {
-        boolean outdated = isOutdated(settings)
-                && replaceNotBefore.map(at -> clock.monotonicNanos() - at >= 0).orElse(true);
-        return new LeaseView(view.id(), view.times(), view.renewedNanos(), view.lost(), view.trouble(), outdated);
+        return new LeaseView(
+                view.id(), view.times(), view.renewedNanos(), view.lost(), view.trouble(), isOutdated(settings));
     }
 
     private boolean isOutdated(Settings settings) {
-        return lease.isPresent() && !askedTtl.equals(wantedTtl(settings));
+        return lease.isPresent()
+                && !askedTtl.equals(wantedTtl(settings))
+                && replaceNotBefore.map(at -> clock.monotonicNanos() - at >= 0).orElse(true);
     }
 
     Optional<Lease> lease() {
@@ -91,8 +92,7 @@ final class LeaseKeeper {
     /**
      * At the start of a pass. True if the lease was granted or renewed just now.
      *
-     * @param keep a leader, or a node that may be writable, does not revoke its lease when ttl has changed, because that would delete
-     *     the leader key; see {@link #replace}
+     * @param keep a leader, or a node that may be writable, does not {@link #replace} its lease here, because the leader key has to move too
      * @param urgent renew even if the usual interval has not passed
      */
     boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Duration timeout) {
@@ -103,7 +103,12 @@ final class LeaseKeeper {
         }
         view = new LeaseView(view.id(), view.times(), view.renewedNanos(), false, view.trouble());
         if (!keep && isOutdated(settings)) {
-            return exchange(settings, timeout);
+            LOG.info(
+                    "ttl is {} s now: getting another lease",
+                    wantedTtl(settings).toSeconds());
+            if (replace(settings, timeout)) {
+                return true;
+            }
         }
         Duration every = view.times()
                 .map(times -> times.longestSleep(settings.loopWait(), settings.retryTimeout()))
@@ -187,39 +192,24 @@ final class LeaseKeeper {
         return refusedTtl.equals(Optional.of(wanted)) && workingTtl.compareTo(wanted) < 0 ? workingTtl : wanted;
     }
 
-    private boolean exchange(Settings settings, Duration timeout) {
-        try {
-            LOG.info(
-                    "ttl is {} s now: getting another lease",
-                    wantedTtl(settings).toSeconds());
-            dcs.revoke(lease.orElseThrow(), timeout);
-        } catch (DcsException e) {
-            // It may be done yet, at any time, and would take with it whatever was won on this lease.
-            abandon();
-            return trouble(e.getMessage());
-        }
-        lease = Optional.empty();
-        view = LeaseView.NONE;
-        boolean granted = renew(settings, timeout);
-        // What the store gives now is what it can give.
-        askedTtl = granted ? wantedTtl(settings) : askedTtl;
-        return granted;
-    }
-
     /**
      * Gets a lease with the configured ttl, and leaves the present one to expire with its keys. If the DCS grants none, the present
      * lease stays in use.
      */
-    boolean replace(Settings settings, Duration timeout) throws DcsException {
+    boolean replace(Settings settings, Duration timeout) {
         Duration wanted = wantedTtl(settings);
-        replaceNotBefore = Optional.of(clock.monotonicNanos() + workingTtl.toNanos());
-        Lease next = dcs.grant(wanted, timeout);
-        replaceNotBefore = Optional.empty();
-        lease = Optional.empty();
-        view = LeaseView.NONE;
-        unproven = Optional.of(next);
-        askedTtl = wanted;
-        return proven(next, timeout);
+        try {
+            replaceNotBefore = Optional.of(clock.monotonicNanos() + workingTtl.toNanos());
+            unproven = Optional.of(dcs.grant(wanted, timeout));
+            replaceNotBefore = Optional.empty();
+            lease = Optional.empty();
+            view = LeaseView.NONE;
+            askedTtl = wanted;
+            return proven(unproven.get(), timeout);
+        } catch (DcsException e) {
+            LOG.warn("A lease with ttl {} s could not be obtained: {}", wanted.toSeconds(), e.getMessage());
+            return false;
+        }
     }
 
     /** What was granted may be a former process's lease taken up again, so only a renewal tells how long it lasts. */

@@ -120,11 +120,11 @@ final class FailsafeLeader {
         // A round binds all standbys for one ttl, so there is none while the key is only being moved to a new lease.
         boolean moving = s.myFormerSelfLeads()
                 && failsafe.outage().isEmpty()
-                && s.memory()
-                        .leader()
-                        .lastKept()
-                        .filter(at -> s.now().since(at).compareTo(s.settings().retryTimeout()) < 0)
-                        .isPresent();
+                && !s.node()
+                        .guard()
+                        .isNear(
+                                s.times().stopMargin().plus(s.settings().retryTimeout()),
+                                s.now().monotonicNanos());
         boolean storeWorks = (s.iLead() || moving) && s.lease().trouble().isEmpty();
         if (storeWorks
                 || !failsafe.key().settled()

@@ -130,6 +130,7 @@ class LeaseKeeperTest {
     void nothingIsWonOnALeaseThatIsPerhapsBeingRevoked() {
         pass();
         Optional<String> first = keeper.view().id();
+        keeper.abandon();
         revocationsGetLost = true;
         assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isFalse();
@@ -197,19 +198,25 @@ class LeaseKeeperTest {
     @Test
     void aTtlAboveTheStoresOwnLimitIsAsLongAsBefore() {
         pass();
+        Optional<String> taken = keeper.view().id();
         longestTtl = Duration.ofSeconds(40);
 
+        for (int i = 0; i < 6; i++) {
+            after(10);
+            assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
+                    .isTrue();
+            assertThat(keeper.view().id()).isEqualTo(taken);
+        }
+
+        // A lost lease is replaced by one as long as before.
+        keeper.abandon();
         keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().trouble()).contains("no longer than PT40S");
         assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isTrue();
-        Optional<String> taken = keeper.view().id();
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
-        after(10);
-        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
-                .isTrue();
-        assertThat(keeper.view().id()).isEqualTo(taken);
 
+        after(10);
         keeper.renewIfDue(settings(35), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(34));
     }

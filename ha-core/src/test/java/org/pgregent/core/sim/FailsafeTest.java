@@ -54,11 +54,11 @@ class FailsafeTest {
     }
 
     @Test
-    void thePrimaryStopsSoonWhenAMemberIsAway() {
+    void thePrimaryStopsWithinTheLastAcceptanceWhenAMemberIsAway() {
         needs(FailsafeMutants.SILENCE, () -> {
             leadWithoutTheKey();
             replicas.get(0).crashMachine();
-            run(14);
+            run(26);
             Optional<SimNode> soon = cluster.primary();
             run(30);
             assertThat(soon).isEmpty();

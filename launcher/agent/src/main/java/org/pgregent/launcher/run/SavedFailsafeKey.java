@@ -51,7 +51,8 @@ final class SavedFailsafeKey {
             return layout.parse(new DcsSnapshot(new TreeMap<>(Map.of(layout.failsafe(), key))), 0)
                     .unreachable("the DCS has not been read yet");
         } catch (IOException e) {
-            LOG.info("The members of the cluster are not known before the DCS answers: {}", e.toString());
+            // A new node has no copy. It still accepts a primary that authenticates.
+            LOG.debug("The members of the cluster are not known before the DCS answers", e);
             return ClusterView.UNKNOWN;
         }
     }
