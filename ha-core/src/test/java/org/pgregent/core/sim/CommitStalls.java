@@ -57,7 +57,7 @@ final class CommitStalls {
                         .isPresent();
     }
 
-    /** The leader can read and write the DCS at the usual speed, and is not stopping PostgreSQL. */
+    /** The leader can read and write the DCS at the usual speed, can write its files, and is not stopping PostgreSQL. */
     private boolean canAct(SimNode primary) {
         return primary.isPrompt()
                 && cluster.liveness().isCalm()
@@ -66,6 +66,7 @@ final class CommitStalls {
                 && cluster.store().holder().map(SimStore.Holder::node).stream().anyMatch(primary.name()::equals)
                 && !primary.postgres().isSilent()
                 && !primary.postgres().isUnreadable()
+                && !primary.postgres().diskFull()
                 && !primary.says("restart")
                 && !primary.says("stopping");
     }

@@ -350,6 +350,8 @@ final class Faults {
     private void slowNetwork(long until) {
         cluster.trace().add("net", "FAULT slow");
         cluster.network().slow(until);
+        // A third of the messages take up to three seconds, so a request to the DCS takes one second on average.
+        cluster.liveness().storeIsSlow(SECOND, until);
         networkChanges(until + 3 * SECOND);
     }
 

@@ -51,6 +51,9 @@ final class PgServer {
 
     boolean promoting;
     long postmaster;
+    /** The postmaster that has received SIGKILL last. */
+    long killedPostmaster = -1;
+
     long startedAt;
     long openedAt;
     long diskFullUntil;
@@ -170,6 +173,7 @@ final class PgServer {
         return role.equals(Optional.of(Role.PRIMARY))
                 && (state == State.RUNNING || (state == State.STOPPING && stubborn))
                 && !hasDeadDisk
+                && killedPostmaster != postmaster
                 && !node.isFrozen();
     }
 

@@ -131,10 +131,11 @@ final class SimGuard {
                 }));
     }
 
-    /** SIGKILL: PostgreSQL always ends, but the kernel needs a while to clear away a large process. */
+    /** SIGKILL: PostgreSQL commits nothing from now on, but the kernel needs a while to clear away a large process. */
     private void insist() {
         if (node.postgres().isAlive()) {
             cluster.trace().add(node.name(), "guard: SIGKILL");
+            node.postgres().killedPostmaster = node.postgres().postmaster;
             endAfter(
                     chance(Math.max(1, marginNanos / 2 / MILLI - 1)),
                     node.postgres().postmaster,
