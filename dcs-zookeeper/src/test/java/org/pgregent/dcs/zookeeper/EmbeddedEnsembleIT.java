@@ -266,9 +266,8 @@ class EmbeddedEnsembleIT {
 
     @Test
     void aServerWithAnotherSecretDoesNotJoin() throws Exception {
-        try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET))) {
-            ensemble.start(1);
-            ensemble.start(2);
+        try (Ensemble ensemble = started(3, Optional.of(Ensemble.SECRET))) {
+            ensemble.kill(3);
             ensemble.start(3, "another secret, not theirs");
             ensemble.awaitServing(1, 2);
             for (int i = 0; i < 50; i++) {

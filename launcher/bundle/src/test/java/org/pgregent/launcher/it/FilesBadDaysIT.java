@@ -45,13 +45,13 @@ class FilesBadDaysIT extends SharedCluster {
                 primary,
                 "postgresql",
                 "parameters",
-                Map.of("shared_buffers", "16MB", "unix_socket_directories", primary.folder() + "/run/sockets"));
+                Map.of("shared_buffers", "16MB", "unix_socket_directories", primary.folder() + "/run/pg"));
         Path file = primary.dataDir().resolve("postgresql.conf");
-        harness.await("the new directory", () -> Files.readString(file).contains("/run/sockets"));
+        harness.await("the new directory", () -> Files.readString(file).contains("/run/pg"));
 
         crashAndExpectARestartInPlace();
 
-        assertThat(primary.folder().resolve("run/sockets/.s.PGSQL." + primary.postgresPort()))
+        assertThat(primary.folder().resolve("run/pg/.s.PGSQL." + primary.postgresPort()))
                 .exists();
     }
 

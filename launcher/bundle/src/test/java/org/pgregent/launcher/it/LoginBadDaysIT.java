@@ -24,8 +24,11 @@ class LoginBadDaysIT {
     /** Starts a cluster with writers. Its agents use the superuser "agent", so that the test can still log in as "postgres". */
     private static void start(ClusterHarness harness, String mode) throws Exception {
         SyncSteps.inMode(harness, mode).withDynamic("primary_start_timeout", 10).started();
+        // Until then, strict mode would reject the new user as a client.
+        DemoNode leader = harness.leader();
+        harness.await("/primary", () -> SyncSteps.answers(harness, leader, "/primary", 200));
         harness.execute(
-                harness.leader(),
+                leader,
                 "CREATE ROLE agent SUPERUSER LOGIN PASSWORD '"
                         + harness.cluster().password() + "'");
         for (DemoNode node : harness.nodes()) {

@@ -9,38 +9,13 @@ import java.sql.Statement;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Machines lose power and come back. */
 @Timeout(600)
-class PowerFailureBadDaysIT {
-
-    @TempDir
-    Path directory;
-
-    private ExternalStore etcd;
-
-    @BeforeEach
-    void startEtcd() throws Exception {
-        etcd = new EtcdClusterIT().open(directory);
-    }
-
-    @AfterEach
-    void stopEtcd() throws Exception {
-        etcd.close();
-    }
-
-    /** @param postgresql that section of the dynamic configuration */
-    private ClusterHarness cluster(String name, int size, Map<String, Object> postgresql) throws Exception {
-        return ClusterHarness.create(name, size, ClusterHarness.STEADY)
-                .withStore(etcd.section(), etcd.settings())
-                .withDynamic("postgresql", postgresql);
-    }
+class PowerFailureBadDaysIT extends ClustersOnEtcd {
 
     /** No node can open as a standby. The standby opens only after it has been pointed to the new leader while it starts. */
     @Test

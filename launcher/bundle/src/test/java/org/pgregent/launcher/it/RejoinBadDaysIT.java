@@ -5,38 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** A node cannot simply follow the leader. */
 @Timeout(600)
-class RejoinBadDaysIT {
-
-    @TempDir
-    Path directory;
-
-    private ExternalStore etcd;
-
-    @BeforeEach
-    void startEtcd() throws Exception {
-        etcd = new EtcdClusterIT().open(directory);
-    }
-
-    @AfterEach
-    void stopEtcd() throws Exception {
-        etcd.close();
-    }
-
-    /** @param postgresql that section of the dynamic configuration */
-    private ClusterHarness cluster(String name, int size, Map<String, Object> postgresql) throws Exception {
-        return ClusterHarness.create(name, size, ClusterHarness.STEADY)
-                .withStore(etcd.section(), etcd.settings())
-                .withDynamic("postgresql", postgresql);
-    }
+class RejoinBadDaysIT extends ClustersOnEtcd {
 
     @Test
     void aSnapshotOfThePrimaryJoinsAsANewMember() throws Exception {

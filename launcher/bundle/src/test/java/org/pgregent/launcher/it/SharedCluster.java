@@ -68,7 +68,8 @@ abstract class SharedCluster {
     void findRoles(TestInfo test) throws Exception {
         if (harness == null) {
             etcd = EtcdServer.start();
-            harness = create(test.getTestMethod().orElseThrow().getName().substring(0, 20))
+            // The name is part of the path of a socket, which may have 107 bytes.
+            harness = create(test.getTestMethod().orElseThrow().getName().substring(0, 12))
                     .withStore("etcd3", etcd.section())
                     .started();
             harness.startWriters();
