@@ -76,8 +76,7 @@ public final class LocalSql {
                 opened = connections.local("Patroni", impatient ? limit.atMost(LOGIN) : limit, limit);
             } catch (SQLException noLogin) {
                 // Callers rely on the postmaster having passed on an earlier SIGHUP. An error from the server proves
-                // that. On a
-                // standby no proof is needed, because the postmaster also passes on the later signal to promote.
+                // that. A standby needs no proof, because its postmaster also passes on the later signal to promote.
                 boolean answered = noLogin instanceof PSQLException error && error.getServerErrorMessage() != null;
                 if (spare.isEmpty() || !(answered || impatient) || Thread.interrupted()) {
                     throw noLogin;
