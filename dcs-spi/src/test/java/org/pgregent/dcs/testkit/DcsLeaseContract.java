@@ -391,8 +391,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
         Lease longer = grant(dcs, lasting().plusSeconds(2));
         assertThat(longer.ttl()).isGreaterThanOrEqualTo(lasting().plusSeconds(2));
         assertThat(renew(dcs, longer)).isTrue();
-        // A leader moves its key like this when ttl changes. If the key were gone in between, another node could take
-        // it.
+        // A leader moves its key like this when ttl changes. No other node may be able to take it in between.
         written(put(dcs, "a", "2", Expect.at(entry(dcs, "a").orElseThrow().version()), longer));
         assertThat(entry(dcs, "a").orElseThrow().leaseId()).contains(longer.id());
     }

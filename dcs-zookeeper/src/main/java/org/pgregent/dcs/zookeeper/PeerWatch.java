@@ -107,7 +107,7 @@ final class PeerWatch {
         doubtful = true;
         Optional<String> damage = peer.damage();
         if (damage.isEmpty()) {
-            LOG.warn("embedded ZooKeeper server {}: {}; starting it anew", settings.id(), wrong.get());
+            LOG.warn("Embedded ZooKeeper server {}: {}; restarting it", settings.id(), wrong.get());
         }
         peer.close();
         peer = null;

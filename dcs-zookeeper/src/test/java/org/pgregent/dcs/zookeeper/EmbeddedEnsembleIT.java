@@ -165,7 +165,7 @@ class EmbeddedEnsembleIT {
                     socket.bind(new InetSocketAddress(taken.host(), taken.port()));
                     ensemble.startAll();
                     ensemble.awaitServing(2, 3);
-                    Ensemble.await("the log tells why", () -> ensemble.log(1).contains("starting it anew"));
+                    Ensemble.await("the log tells why", () -> ensemble.log(1).contains("; restarting it"));
                     assertThat(ensemble.status(1)).isNotEqualTo(ServerStatus.SERVING);
                 }
                 ensemble.awaitServing(1);

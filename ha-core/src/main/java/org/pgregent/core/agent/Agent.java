@@ -205,8 +205,7 @@ public final class Agent implements AutoCloseable {
                 && askedOn.isPresent()
                 && node.peers().pending();
         askedOn = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
-        // Others wait for a silent primary only while its member key exists, so that key must not expire before the
-        // guard acts.
+        // Others wait for a silent primary only while its member key exists, so the guard must act before it expires.
         if (askedOn.isEmpty() && !guard.acknowledged().outlives(lease.view().writeRight())) {
             publish(cluster, node, decision, done);
         }

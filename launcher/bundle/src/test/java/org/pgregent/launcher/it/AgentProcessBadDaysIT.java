@@ -1,6 +1,7 @@
 package org.pgregent.launcher.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.launcher.it.ClusterHarness.run;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,17 +24,9 @@ class AgentProcessBadDaysIT {
                         .started()) {
             DemoNode primary = harness.leader();
             String started = harness.answer(primary, OperationsIT.STARTED);
-            Process agent = harness.cluster().agent(primary).orElseThrow();
-
-            forbidThreadsAndProcesses(agent);
+            forbidThreadsAndProcesses(harness.cluster().agent(primary).orElseThrow());
             // Applying a parameter is a task, and a task needs a thread.
-            setWorkMem(etcd);
-            harness.await("the agent to exit", () -> !agent.isAlive());
-            assertThat(agent.exitValue()).isEqualTo(1);
-
-            harness.start(primary);
-            awaitWorkMem(harness, primary);
-            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
+            assertAChangeEndsOnlyTheAgent(etcd, harness, primary, started);
         }
     }
 
@@ -70,20 +63,12 @@ class AgentProcessBadDaysIT {
             harness.cluster().runFrom(jar.toString());
             DemoNode primary = harness.started().leader();
             String started = harness.answer(primary, OperationsIT.STARTED);
-            Process agent = harness.cluster().agent(primary).orElseThrow();
-
             // As in a new release, the jar is valid and its classes are at other offsets.
             Path release = Files.write(jar.resolveSibling("release.jar"), new byte[1000]);
             Files.write(release, Files.readAllBytes(jar), StandardOpenOption.APPEND);
             run("cp", release.toString(), jar.toString());
             // The first change of a parameter needs classes that are not loaded yet.
-            setWorkMem(etcd);
-            harness.await("the agent to exit", () -> !agent.isAlive());
-            assertThat(agent.exitValue()).isEqualTo(1);
-
-            harness.start(primary);
-            awaitWorkMem(harness, primary);
-            assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
+            assertAChangeEndsOnlyTheAgent(etcd, harness, primary, started);
         }
     }
 
@@ -139,23 +124,22 @@ class AgentProcessBadDaysIT {
         run((user.equals(System.getProperty("user.name")) ? limit : "runuser -u " + user + " -- " + limit).split(" "));
     }
 
-    private static void setWorkMem(EtcdServer etcd) throws Exception {
+    /** Changes a parameter. The agent exits over that, and the next one applies it to the same postmaster. */
+    private static void assertAChangeEndsOnlyTheAgent(
+            EtcdServer etcd, ClusterHarness harness, DemoNode primary, String started) throws Exception {
+        Process agent = harness.cluster().agent(primary).orElseThrow();
         etcd.ctl(
                 0,
                 "put",
                 "/service/demo/config",
                 "{\"ttl\":60,\"loop_wait\":1,\"retry_timeout\":3,\"postgresql\":{\"parameters\":{\"work_mem\":\"7MB\"}}}");
-    }
+        harness.await("the agent to exit", () -> !agent.isAlive());
+        assertThat(agent.exitValue()).isEqualTo(1);
 
-    private static void awaitWorkMem(ClusterHarness harness, DemoNode node) throws Exception {
-        harness.await(
-                "the new parameter",
-                () -> harness.query(node, "SHOW work_mem").filter("7MB"::equals).isPresent());
-    }
-
-    private static void run(String... command) throws Exception {
-        assertThat(new ProcessBuilder(command).inheritIO().start().waitFor())
-                .as(String.join(" ", command))
-                .isZero();
+        harness.start(primary);
+        harness.await("the new parameter", () -> harness.query(primary, "SHOW work_mem")
+                .filter("7MB"::equals)
+                .isPresent());
+        assertThat(harness.answer(primary, OperationsIT.STARTED)).isEqualTo(started);
     }
 }

@@ -220,11 +220,14 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     static void signal(String signal, long pid) throws IOException, InterruptedException {
-        int code = new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
-                .inheritIO()
-                .start()
-                .waitFor();
-        assertThat(code).as("kill -" + signal + " " + pid).isZero();
+        run("kill", "-" + signal, Long.toString(pid));
+    }
+
+    /** Runs a program, which must succeed. */
+    static void run(String... command) throws IOException, InterruptedException {
+        assertThat(new ProcessBuilder(command).inheritIO().start().waitFor())
+                .as(String.join(" ", command))
+                .isZero();
     }
 
     /** The log as it is now: the last character may be incomplete, and the latest lines may be missing. */

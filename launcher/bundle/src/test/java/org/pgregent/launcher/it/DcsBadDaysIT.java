@@ -53,12 +53,16 @@ class DcsBadDaysIT {
         }
     }
 
+    private static ClusterHarness withDefaultTimers(String name, int size, EtcdServer etcd) throws Exception {
+        return ClusterHarness.create(name, size, DEFAULTS)
+                .withStore("etcd3", etcd.section())
+                .started();
+    }
+
     @Test
     void ttlIsRaisedBecauseEtcdIsSlow() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = ClusterHarness.create("slow-etcd-ttl", 1, DEFAULTS)
-                        .withStore("etcd3", etcd.section())
-                        .started()) {
+                ClusterHarness harness = withDefaultTimers("slow-etcd-ttl", 1, etcd)) {
             DemoNode primary = harness.leader();
             String started = harness.answer(primary, OperationsIT.STARTED);
             harness.startWriters();
@@ -75,9 +79,7 @@ class DcsBadDaysIT {
     @Test
     void etcdAnswersAfter2200Milliseconds() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = ClusterHarness.create("slow-etcd", 3, DEFAULTS)
-                        .withStore("etcd3", etcd.section())
-                        .started()) {
+                ClusterHarness harness = withDefaultTimers("slow-etcd", 3, etcd)) {
             DemoNode primary = harness.leader();
             String started = harness.answer(primary, OperationsIT.STARTED);
             harness.startWriters();

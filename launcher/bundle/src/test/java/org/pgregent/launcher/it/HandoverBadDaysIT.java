@@ -1,6 +1,7 @@
 package org.pgregent.launcher.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.launcher.it.ClusterHarness.run;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -50,10 +51,6 @@ class HandoverBadDaysIT {
     private static String switchOver(DemoNode leader, DemoNode candidate) throws Exception {
         return SwitchoverIT.whenHeard(
                 () -> SwitchoverIT.request(leader, "POST", "/switchover", SwitchoverIT.order(leader, candidate)));
-    }
-
-    private static void run(String... command) throws Exception {
-        assertThat(new ProcessBuilder(command).inheritIO().start().waitFor()).isZero();
     }
 
     @Test

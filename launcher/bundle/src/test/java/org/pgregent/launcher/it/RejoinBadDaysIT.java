@@ -1,6 +1,7 @@
 package org.pgregent.launcher.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.launcher.it.ClusterHarness.run;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -117,11 +118,5 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
             assertThat(harness.answer(standby, "SELECT x FROM t4")).isEqualTo("42");
             harness.answer(primary, "SELECT 1 FROM pg_replication_slots WHERE active AND wal_status = 'reserved'");
         }
-    }
-
-    private static void run(String... command) throws Exception {
-        assertThat(new ProcessBuilder(command).inheritIO().start().waitFor())
-                .as(String.join(" ", command))
-                .isZero();
     }
 }
