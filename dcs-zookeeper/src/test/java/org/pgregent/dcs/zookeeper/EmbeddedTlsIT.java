@@ -117,6 +117,10 @@ class EmbeddedTlsIT {
             ensemble.another();
             ensemble.configure(4, 2, 1, 2, 3, 4);
             ensemble.start(4);
+            // A new server joins only when a server of the quorum lists it.
+            ensemble.configure(1, 2, 1, 2, 3, 4);
+            ensemble.kill(1);
+            ensemble.start(1);
             ensemble.awaitQuorum(1, 2, 3, 4);
             try (Dcs plain = connect(ensemble, Map.of());
                     Dcs dcs = ensemble.connect("n2", TTL, 4)) {
@@ -141,9 +145,13 @@ class EmbeddedTlsIT {
     @Test
     void aServerWithAnotherCertificateDoesNotJoin() throws Exception {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET)).withTls()) {
+            // Founding a quorum needs all of its servers.
+            ensemble.startAll();
+            ensemble.awaitQuorum(1, 2, 3);
+            ensemble.kill(3);
             TestCertificates strangers = TestCertificates.in(folder.resolve("strangers"));
             ensemble.certify(3, strangers.issue("stranger", "IP:127.0.0.1"));
-            ensemble.startAll();
+            ensemble.start(3);
             ensemble.awaitServing(1, 2);
             for (int i = 0; i < 50; i++) {
                 assertThat(ensemble.status(3)).isNotEqualTo(ServerStatus.SERVING);
