@@ -386,12 +386,12 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException {
+    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(timeout);
         if (crashRecovery.isBaseBackup()
                 || !wal.sufficesForHotStandby(controlData.listing(deadline, Duration.ZERO), deadline)) {
-            recoverCrash(deadline.left());
-            crashRecovery.noteCheckpoint(deadline);
+            recoverCrashWithAnyConfiguration(settings, deadline);
+ crashRecovery.noteCheckpoint(deadline);
         }
     }
 

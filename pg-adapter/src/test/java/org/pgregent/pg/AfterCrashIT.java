@@ -92,7 +92,7 @@ class AfterCrashIT {
             a.sql("CHECKPOINT");
             a.postgres.stop(StopMode.IMMEDIATE, LONG);
         }
-        a.postgres.recoverCrashIfNeeded(LONG);
+        a.postgres.recoverCrashIfNeeded(NONE, LONG);
     }
 
     @Test

@@ -389,7 +389,7 @@ class PgPostgresIT {
         copyByHand(a, b);
         assertThat(b.view().standbySignal()).isFalse();
 
-        b.postgres.recoverCrashIfNeeded(LONG);
+        b.postgres.recoverCrashIfNeeded(PostgresSettings.NONE, LONG);
 
         assertThat(b.view().standbySignal()).isTrue();
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);

@@ -208,7 +208,7 @@ final class PostgresWork {
         } else if (task instanceof Action.Rewind rewind) {
             return work(() -> postgres.rewindFrom(pg, rewind.leader(), NO_HURRY));
         } else if (task instanceof Action.RecoverCrash) {
-            return work(() -> postgres.recoverCrashIfNeeded(NO_HURRY));
+            return work(() -> postgres.recoverCrashIfNeeded(pg, NO_HURRY));
         } else if (task instanceof Action.SetAside) {
             return work(postgres::setAside);
         } else if (task instanceof Action.RemoveData remove) {

@@ -14,7 +14,7 @@ import org.pgregent.core.model.PostgresView.Control;
  * @param lease the lease on which this node led at its last decision
  * @param everLed this agent has led since it began, or since the DCS lost its data, or since it asked for a lease with another ttl
  * @param lastKept when this node last renewed its lease as leader
- * @param keptLast the last decision was to renew the lease as leader
+ * @param keptLast no other rule has had a turn since this node last renewed its lease as leader
  * @param brokenSince since when this node leads while its PostgreSQL is down or shows no sign of life
  * @param standbysAt the furthest WAL position that another member had published at the last decision
  * @param letsLeaseEnd this leader's PostgreSQL neither answers nor ends: the lease is not renewed, so that another node may lead

@@ -400,13 +400,14 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
-
-        // Asking the members is only the first half of another rule's turn, and their answers do not outlast a slow
-        // renewal.
-        boolean asking = action instanceof Action.AskPeers
+        // A renewal is followed by a turn for the other rules. Asking the members is only the first half of a turn,
+        // and a cycle without the DCS is none, because those rules cannot act in it.
+        boolean noTurn = !cluster.reachable()
+                || action instanceof Action.AskPeers
+                || action instanceof Action.AskFailsafe
                 || action instanceof Action.Wait && node.peers().pending();
         boolean kept = action instanceof Action.KeepLeadership
-                || asking && next.leader().keptLast();
+                || noTurn && next.leader().keptLast();
         Memory last = next.leader().keptLast() == kept
                 ? next
                 : next.with(next.leader().keptLast(kept));

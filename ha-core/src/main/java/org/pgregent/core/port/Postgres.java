@@ -123,7 +123,7 @@ public interface Postgres {
      * Recovers a crashed primary in single-user mode if it could not accept connections as a standby without an upstream. Otherwise
      * the data directory is left unchanged.
      */
-    void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException;
+    void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
 
     /** Renames the stopped data folder to {@code <data_dir>.failed}, with a number if that is taken. */
     void setAside() throws PostgresException, InterruptedException;

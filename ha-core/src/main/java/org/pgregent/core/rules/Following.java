@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
@@ -21,10 +22,34 @@ final class Following {
 
     static Optional<Decision> wrongUpstream(Situation s) {
         boolean standby = s.postgres().isReplica() || s.postgres().isStartingStandby();
-        if (!standby || !s.anotherLeads() || s.backingOff(TaskKind.FOLLOW)) {
+        return standby && s.anotherLeads() ? follow(s, s.wantedUpstream()) : Optional.empty();
+    }
+
+    /**
+     * An election may need this standby, and the WAL that lets it open may be on a former primary that has recovered in single-user
+     * mode. A primary in failsafe mode has no leader key, and keeps its standbys.
+     */
+    private static Optional<Decision> followOpenStandby(Situation s) {
+        boolean leaderlessForLong = s.memory()
+                .store()
+                .leaderlessSince()
+                .filter(since -> s.now().since(since).compareTo(s.settings().ttl()) > 0)
+                .isPresent();
+        if (!leaderlessForLong
+                || s.paused()
+                || s.node().tags().noStream()
+                || !s.node().failsafe().acceptances().isEmpty()) {
             return Optional.empty();
         }
-        Optional<Upstream> wanted = s.wantedUpstream();
+        return s.cluster().members().stream()
+                .filter(m -> !m.name().equals(s.me()) && m.isRunning())
+                .filter(m -> m.timeline().isPresent() && m.position().isPresent())
+                .max(Comparator.comparingLong((MemberView m) -> m.timeline().orElseThrow().number())
+                        .thenComparing(m -> m.position().orElseThrow()))
+                .flatMap(m -> follow(s, m.asUpstream()));
+    }
+
+    private static Optional<Decision> follow(Situation s, Optional<Upstream> wanted) {
         boolean known = wanted.isPresent() || s.node().tags().noStream();
         boolean right = wanted.map(w -> s.postgres()
                         .upstream()
@@ -34,7 +59,7 @@ final class Following {
         // Before PostgreSQL 13, a new primary_conninfo takes a restart.
         boolean wouldResume =
                 isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
-        if (!known || right || wouldResume) {
+        if (!known || right || wouldResume || s.backingOff(TaskKind.FOLLOW)) {
             return Optional.empty();
         }
         return s.start(
@@ -52,7 +77,7 @@ final class Following {
         if (!s.postgres().isStartingStandby()) {
             return Optional.empty();
         }
-        Optional<Decision> follow = wrongUpstream(s);
+        Optional<Decision> follow = s.nobodyLeads() ? followOpenStandby(s) : wrongUpstream(s);
         if (follow.isPresent() || !s.leaderIsUp() || s.paused()) {
             return follow;
         }

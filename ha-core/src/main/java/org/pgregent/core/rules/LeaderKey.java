@@ -91,7 +91,12 @@ final class LeaderKey {
         // Each pass begins with a renewal if that is due. If passes are slow, such as with a silent PostgreSQL, this
         // would be due in every one of them, and no other rule would ever decide.
         boolean othersFirst = s.memory().leader().keptLast() && s.leaseHasTime();
-        if ((!due || othersFirst) && history.isEmpty() && armed) {
+        // The same holds if a failsafe round precedes every renewal. The members are bound until that round's deadline,
+        // so the guard may keep it for one more cycle.
+        boolean armedByRound = othersFirst
+                && s.failsafe().key().settled()
+                && s.node().guard().outlives(s.lease().writeRight());
+        if ((!due || othersFirst) && history.isEmpty() && (armed || armedByRound)) {
             return Optional.empty();
         }
         Memory kept = s.memory().with(s.memory().leader().keptAt(s.now().monotonicNanos()));

@@ -246,15 +246,10 @@ final class Recovery {
         boolean crashed =
                 s.postgres().control().filter(Control::crashedAsPrimary).isPresent()
                         && !s.postgres().standbySignal();
-        // As a standby it can at least follow a leader, and opens then.
-        boolean keepsFailing = s.memory()
-                .failure(TaskKind.CRASH_RECOVERY)
-                .filter(f -> f.times() >= 3)
-                .isPresent();
+        // A failed task is repeated until it succeeds or another node leads: a start as a standby cannot be undone.
         boolean checked = s.node()
                 .task()
-                .filter(last ->
-                        last.kind() == TaskKind.CRASH_RECOVERY && (last.phase() == TaskView.Phase.DONE || keepsFailing))
+                .filter(last -> last.kind() == TaskKind.CRASH_RECOVERY && last.phase() == TaskView.Phase.DONE)
                 .isPresent();
         if (!crashed || checked) {
             return Optional.empty();

@@ -157,9 +157,14 @@ final class RestartAsLeader {
                     "PostgreSQL is still starting up, %d seconds until timeout".formatted(left.toSeconds()),
                     RunningTask.SOON);
         }
-        return Successor.ifOneCanLead(
-                        s,
-                        () -> s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout"))
+        if (s.postgres().standbySignal() && !s.node().promotionAsked()) {
+            // It may need WAL that only the former primary can write, and that node does not start while another leads.
+            return s.then(
+                    new Action.ReleaseLeadership(Optional.empty()),
+                    "released the leader key: PostgreSQL has not opened as a standby within primary_start_timeout",
+                    giveUp(s));
+        }
+        return Successor.ifOneCanLead( s, () -> s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout"))
                 .or(() -> s.waitBecause(
                         "primary start has timed out, but continuing to wait because failover is not possible",
                         RunningTask.SOON));

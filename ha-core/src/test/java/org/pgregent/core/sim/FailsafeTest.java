@@ -53,6 +53,23 @@ class FailsafeTest {
         });
     }
 
+    /** Every other renewal is too late, so a failsafe round comes between any two HA cycles that reach the DCS. */
+    @Test
+    void aSlowDcsLeavesTimeToReplaceASynchronousStandby() {
+        play(Setup.quiet(SEED, "on,no-strict,failsafe", 5, 1, 1, 1), Mutant.NONE, () -> {
+            cluster.faults().slowStore(340_000_000, in(300));
+            run(20);
+            String before = cluster.store().text(SimCluster.BASE + "/sync").orElseThrow();
+            SimNode voter = replicas.stream().filter(node -> before.contains(node.name())).findFirst().orElseThrow();
+
+            voter.postgres().diskFullUntil = in(300);
+            run(120);
+
+            assertThat(cluster.primary()).contains(leader);
+            assertThat(cluster.store().text(SimCluster.BASE + "/sync").orElseThrow()).doesNotContain(voter.name());
+        });
+    }
+
     @Test
     void thePrimaryStopsWithinTheLastAcceptanceWhenAMemberIsAway() {
         needs(FailsafeMutants.SILENCE, () -> {

@@ -128,16 +128,23 @@ final class Liveness {
                                         node.said())));
     }
 
-    /** The leader's crash recovery may take primary_start_timeout, and any time if no standby could take over. */
+    /**
+     * The start of the leader's PostgreSQL may take primary_start_timeout, which a restarted agent counts from its own start. Crash
+     * recovery may take any time if no standby could take over.
+     */
     private boolean leaderMayRecover(List<SimNode> living) {
-        return cluster.store()
-                .holder()
-                .map(holder -> cluster.node(holder.node()).postgres())
-                .filter(leader -> leader.recoveryNanos > 0)
-                .filter(leader -> cluster.scheduler().now() - leader.startedAt < Setup.PRIMARY_START_TIMEOUT * SECOND
-                        || living.stream().noneMatch(node -> couldReplace(node, leader))
-                        || cluster.promise().isActive() && !cluster.promise().canElect(living))
-                .isPresent();
+        SimNode leader = cluster.store().holder().map(holder -> cluster.node(holder.node())).orElse(null);
+        if (leader == null) {
+            return false;
+        }
+        PgServer pg = leader.postgres();
+        long waited = Math.min(cluster.scheduler().now() - pg.startedAt, leader.upNanos());
+        if (waited < Setup.PRIMARY_START_TIMEOUT * SECOND) {
+            return pg.recoveryNanos > 0 || pg.awaitsSnapshot();
+        }
+        return pg.recoveryNanos > 0
+                && (living.stream().noneMatch(node -> couldReplace(node, pg))
+                        || cluster.promise().isActive() && !cluster.promise().canElect(living));
     }
 
     private static boolean couldReplace(SimNode node, PgServer leader) {

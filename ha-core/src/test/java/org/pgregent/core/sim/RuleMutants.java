@@ -3,12 +3,16 @@ package org.pgregent.core.sim;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.UnaryOperator;
 import org.pgregent.core.agent.AgentTrials;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory.Phase;
+import org.pgregent.core.decide.LeaderMemory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeOrder;
 import org.pgregent.core.model.PostgresView;
@@ -18,7 +22,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.rules.RuleBook;
 
-/** Mistakes in the rule book: a rule is missing, or a wrong one comes first. */
+/** Mistakes in the rule book: a rule is missing, a wrong one comes first, or the rules overlook a fact. */
 final class RuleMutants {
 
     private RuleMutants() {}
@@ -36,43 +40,10 @@ final class RuleMutants {
                         "stops-a-primary-that-rejects-it",
                         Invariant.LEFT_RUNNING,
                         "a primary that rejects the agent's login counts as hanging",
-                        (local, p) -> new RealAgent(AgentTrials.withRules(
-                                local,
-                                p,
-                                before(Rule.rule(
-                                        "stop what cannot be queried",
-                                        s -> s.iLead()
-                                                        && !s.busy()
-                                                        && s.postgres().rejectsAgent()
-                                                        && s.postgres().role().isEmpty()
-                                                ? s.start(new Action.StopPostgres(true), "PostgreSQL does not answer")
-                                                : Optional.empty()))))),
-                Mutant.agent(
-                        "steps-down-for-nobody",
-                        Invariant.ONLY_FOR_A_SUCCESSOR,
-                        "after a crash the key is released for any running member, however far it lags",
-                        (local, p) -> new RealAgent(AgentTrials.withRules(
-                                local,
-                                p,
-                                before(Rule.rule(
-                                        "release after a crash",
-                                        s -> s.iLead()
-                                                        && !s.busy()
-                                                        && s.postgres().isStopped()
-                                                        && s.postgres()
-                                                                .control()
-                                                                .filter(PostgresView.Control::crashedAsPrimary)
-                                                                .isPresent()
-                                                        && s.cluster().members().stream()
-                                                                .anyMatch(
-                                                                        m -> !m.name()
-                                                                                        .equals(s.me())
-                                                                                && m.isRunning())
-                                                ? s.then(
-                                                        new Action.ReleaseLeadership(Optional.empty()),
-                                                        "Primary crashed. Failing over.",
-                                                        s.lettingOthersRace())
-                                                : Optional.empty()))))),
+(local, p) -> new RealAgent(AgentTrials.withRules(local, p, seeing(noSignsOfLife())))),
+ Mutant.agent("steps-down-for-nobody", Invariant.ONLY_FOR_A_SUCCESSOR,
+ "a leader whose PostgreSQL is down does not check how far its successor lags",
+ (local, p) -> new RealAgent(AgentTrials.withRules(local, p, seeing(RuleMutants::noLag)))),
                 Mutant.agent(
                         "never-stops-by-itself",
                         Invariant.AGENT_BEFORE_GUARD,
@@ -367,6 +338,37 @@ final class RuleMutants {
                         s.postgres().control().orElseThrow().checkpoint(),
                         s.cluster().status().map(Versioned::version)),
                 "releasing the leader key");
+    }
+
+    /** The real rules, on a view from which something was removed. */
+    private static List<Rule> seeing(UnaryOperator<Situation> view) {
+        return RuleBook.RULES.stream()
+                .map(rule -> new Rule(rule.sentence(), rule.inPause(), view.andThen(rule.applies())))
+                .toList();
+    }
+
+    /** Only an answer to the agent's query shows that the leader's PostgreSQL is alive. */
+    private static UnaryOperator<Situation> noSignsOfLife() {
+        AtomicReference<Long> since = new AtomicReference<>();
+        return s -> {
+            boolean broken = s.iLead() && s.postgres().role().isEmpty();
+            since.updateAndGet(at -> !broken ? null : at != null ? at : Long.valueOf(s.now().monotonicNanos()));
+            LeaderMemory real = s.memory().leader();
+            LeaderMemory blind = new LeaderMemory(real.lease(), real.everLed(), real.lastKept(), real.keptLast(),
+                    Optional.ofNullable(since.get()), real.standbysAt(), real.letsLeaseEnd(), real.ledBeforeTheMode(), real.slotsSeen());
+            return new Situation(s.cluster(), s.node(), s.settings(), s.now(), s.memory().with(blind));
+        };
+    }
+
+    /** Without the {@code /status} key no member seems to lag. */
+    private static Situation noLag(Situation s) {
+        if (!s.iLead() || s.postgres().role().isPresent()) {
+            return s;
+        }
+        ClusterView c = s.cluster();
+        ClusterView blind = new ClusterView(c.reachable(), c.readNanos(), c.trouble(), c.initialize(), c.config(), c.leader(), c.members(),
+                Optional.empty(), c.failover(), c.sync(), c.failsafe(), c.history());
+        return new Situation(blind, s.node(), s.settings(), s.now(), s.memory());
     }
 
     private static List<Rule> without(String sentence) {

@@ -265,7 +265,7 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void recoverCrashIfNeeded(Duration timeout) throws PostgresException, InterruptedException {
+    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
         SimThread thread = enter("single-user mode", 30 * MILLI);
         requireStopped("single-user mode");
         work(thread, "pg_waldump", 10 * MILLI, 300 * MILLI, timeout, () -> true);

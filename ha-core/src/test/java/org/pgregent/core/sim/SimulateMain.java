@@ -1,6 +1,8 @@
 package org.pgregent.core.sim;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -15,6 +17,7 @@ final class SimulateMain {
         private long first = 1;
         private boolean trace;
         private boolean hashes;
+        private boolean keepGoing;
         private boolean machineFreeze;
         private int nodes;
         private String mode = Mode.ANY;
@@ -48,6 +51,7 @@ final class SimulateMain {
                 case "--minutes" -> options.minutes = (int) number(args, ++i);
                 case "--trace" -> options.trace = true;
                 case "--hashes" -> options.hashes = true;
+                case "--keep-going" -> options.keepGoing = true;
                 case "--machine-freeze" -> options.machineFreeze = true;
                 case "--mutant" -> mutant(options, ++i < args.length ? args[i] : "");
                 default -> throw new IllegalArgumentException("unknown option " + args[i]);
@@ -99,8 +103,13 @@ final class SimulateMain {
         Runs runs = new Runs(options.jobs, seed -> simulation(options, seed).run());
         long[] printed = {began};
         long[] sums = new long[8];
-        Predicate<Simulation.Result> wanted = options.mutant::isFoundIn;
+        List<Long> failedSeeds = new ArrayList<>();
+        Predicate<Simulation.Result> wanted = result -> !options.keepGoing && options.mutant.isFoundIn(result);
         Optional<Simulation.Result> failed = runs.untilFirst(options.first, options.seeds, wanted, result -> {
+            if (options.keepGoing && options.mutant.isFoundIn(result)) {
+                failedSeeds.add(result.seed());
+                System.out.println(result.report(0));
+            }
             if (options.hashes) {
                 System.out.printf("%d %x %x%n", result.seed(), result.traceHash(), result.decisionsHash());
             }
@@ -125,6 +134,10 @@ final class SimulateMain {
         if (failed.isPresent()) {
             String replay = options.mutantName.isEmpty() ? "" : " --mutant " + options.mutantName;
             System.out.println(failed.get().report(options.trace ? Integer.MAX_VALUE : 60) + replay);
+            return 1;
+        }
+        if (!failedSeeds.isEmpty()) {
+            System.out.printf("%d of %d seeds failed: %s%n", failedSeeds.size(), sums[0], failedSeeds);
             return 1;
         }
         System.err.printf(

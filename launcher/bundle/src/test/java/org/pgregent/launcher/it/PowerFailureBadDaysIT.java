@@ -35,6 +35,25 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
         }
     }
 
+    /** The standby cannot open without the checkpoint of the former primary's crash recovery, and has no leader to get it from. */
+    @Test
+    void theFormerPrimaryComesBackAfterSuchATransactionAndMayNotLead() throws Exception {
+        try (ClusterHarness harness = cluster("opens-without-leader", 2, Map.of()).started()) {
+            DemoNode old = harness.leader();
+            cutPowerDuringSubtransactions(harness);
+            harness.edit(old, config -> {
+                config.put("tags", Map.of("nofailover", true));
+                return config;
+            });
+
+            harness.cluster().startAll();
+
+            DemoNode next = harness.awaitLeaderOtherThan(old);
+            harness.execute(next, "INSERT INTO t VALUES (2)");
+            assertThat(harness.answer(next, "SELECT sum(x) FROM t")).isEqualTo("42");
+        }
+    }
+
     @Test
     void thePrimaryIsLostDuringSuchATransactionAndTheStandbyCannotOpen() throws Exception {
         try (ClusterHarness harness =
