@@ -130,7 +130,7 @@ record Setup(
                 faults.add(fault);
             }
         }
-        SplittableRandom recovery = new SplittableRandom(seed * 67 + 29);
+        SplittableRandom recovery = new SplittableRandom(seed * 83 + 31);
         for (Fault fault : DRAWN_LAST) {
             if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !orderly) {
                 faults.add(fault);
