@@ -40,6 +40,8 @@ final class GuardKeeper {
     boolean restart(boolean leads) {
         boolean there = deadman.ensure(inTime(Duration.ofSeconds(2)));
         acknowledged = deadman.observe();
+        // The next HA cycle may wait for the DCS beyond the deadline that the new guard has inherited.
+        extend(acknowledged);
         return there && (!leads || !acknowledged.endsBefore(lease.view().writeRight()) || arm());
     }
 
