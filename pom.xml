@@ -19,6 +19,7 @@
 
   <modules>
     <module>dcs-spi</module>
+    <module>dcs-testkit</module>
     <module>ha-core</module>
     <module>pg-adapter</module>
     <module>dcs-etcd</module>
@@ -28,6 +29,7 @@
     <module>launcher/agent</module>
     <module>launcher/ctl</module>
     <module>launcher/bundle</module>
+    <module>launcher/cluster-tests</module>
     <module>launcher/bom</module>
     <module>launcher/bom/check</module>
     <module>examples</module>
@@ -39,8 +41,40 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <archunit.version>1.4.1</archunit.version>
     <assertj.version>3.27.7</assertj.version>
+    <checker-qual.version>3.55.1</checker-qual.version>
+    <commons-codec.version>1.19.0</commons-codec.version>
+    <commons-io.version>2.20.0</commons-io.version>
+    <consul-api.version>1.4.5</consul-api.version>
+    <curator.version>5.9.0</curator.version>
     <docker-java.version>3.7.1</docker-java.version>
+    <error-prone-annotations.version>2.47.0</error-prone-annotations.version>
     <errorprone.version>2.42.0</errorprone.version>
+    <grpc.version>1.70.0</grpc.version>
+    <gson.version>2.10.1</gson.version>
+    <guava.version>33.6.0-jre</guava.version>
+    <guice.version>7.0.0</guice.version>
+    <httpclient.version>4.5.14</httpclient.version>
+    <httpcore.version>4.4.16</httpcore.version>
+    <jackson.version>2.22.4</jackson.version>
+    <java-diff-utils.version>4.12</java-diff-utils.version>
+    <jetcd.version>0.8.5</jetcd.version>
+    <jetty.version>12.1.14</jetty.version>
+    <jna.version>5.18.1</jna.version>
+    <jspecify.version>1.0.1</jspecify.version>
+    <junit.version>5.14.4</junit.version>
+    <logback.version>1.6.6</logback.version>
+    <metrics-core.version>4.2.40</metrics-core.version>
+    <netty.version>4.1.140.Final</netty.version>
+    <nullaway.version>0.12.12</nullaway.version>
+    <palantir-java-format.version>2.80.0</palantir-java-format.version>
+    <picocli.version>4.7.7</picocli.version>
+    <postgresql.version>42.7.14</postgresql.version>
+    <slf4j.version>2.0.20</slf4j.version>
+    <snakeyaml.version>2.5</snakeyaml.version>
+    <snappy-java.version>1.1.10.7</snappy-java.version>
+    <testcontainers.version>2.0.5</testcontainers.version>
+    <vertx.version>4.5.27</vertx.version>
+    <zookeeper.version>3.9.5</zookeeper.version>
     <errorprone.checks>
       -Xep:EqualsGetClass:ERROR
       -Xep:ReturnValueIgnored:ERROR
@@ -55,22 +89,40 @@
       -Xep:StaticAssignmentOfThrowable:OFF
       -Xep:StringSplitter:OFF
     </errorprone.checks>
-    <jspecify.version>1.0.1</jspecify.version>
-    <junit.version>6.1.3</junit.version>
-    <nullaway.version>0.12.12</nullaway.version>
-    <palantir-java-format.version>2.80.0</palantir-java-format.version>
-    <testcontainers.version>2.0.5</testcontainers.version>
     <!-- Most unit tests end before the optimising compiler would pay off. -->
     <test.jvm>-XX:TieredStopAtLevel=1</test.jvm>
+    <it.excludedGroups>long</it.excludedGroups>
+    <it.java>${java.home}/bin/java</it.java>
+    <skipUnitTests>${skipTests}</skipUnitTests>
   </properties>
 
   <dependencyManagement>
     <dependencies>
-      <!-- What runs: the same versions for this build as for programs that embed pgregent. -->
       <dependency>
         <groupId>org.pgregent</groupId>
         <artifactId>pgregent-bom</artifactId>
         <version>${project.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>com.fasterxml.jackson</groupId>
+        <artifactId>jackson-bom</artifactId>
+        <version>${jackson.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>io.grpc</groupId>
+        <artifactId>grpc-bom</artifactId>
+        <version>${grpc.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>io.netty</groupId>
+        <artifactId>netty-bom</artifactId>
+        <version>${netty.version}</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -83,31 +135,31 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>custom-dcs</artifactId>
+        <artifactId>pgregent-example-custom-dcs</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-consul</artifactId>
+        <artifactId>pgregent-dcs-consul</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-kubernetes</artifactId>
+        <artifactId>pgregent-dcs-kubernetes</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-etcd</artifactId>
+        <artifactId>pgregent-dcs-etcd</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-zookeeper</artifactId>
+        <artifactId>pgregent-dcs-zookeeper</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
@@ -153,17 +205,208 @@
         <artifactId>testcontainers</artifactId>
         <version>${testcontainers.version}</version>
       </dependency>
+      <dependency>
+        <groupId>ch.qos.logback</groupId>
+        <artifactId>logback-classic</artifactId>
+        <version>${logback.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>ch.qos.logback</groupId>
+        <artifactId>logback-core</artifactId>
+        <version>${logback.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.ecwid.consul</groupId>
+        <artifactId>consul-api</artifactId>
+        <version>${consul-api.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.google.code.gson</groupId>
+        <artifactId>gson</artifactId>
+        <version>${gson.version}</version>
+      </dependency>
+      <!-- A transitive dependency: Guava and gRPC request different versions. -->
+      <dependency>
+        <groupId>com.google.errorprone</groupId>
+        <artifactId>error_prone_annotations</artifactId>
+        <version>${error-prone-annotations.version}</version>
+      </dependency>
+      <!-- A transitive dependency: Guice and Curator request different versions. -->
+      <dependency>
+        <groupId>com.google.guava</groupId>
+        <artifactId>guava</artifactId>
+        <version>${guava.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.google.inject</groupId>
+        <artifactId>guice</artifactId>
+        <version>${guice.version}</version>
+      </dependency>
+      <!-- A transitive dependency: consul-api and Testcontainers request different versions. -->
+      <dependency>
+        <groupId>commons-codec</groupId>
+        <artifactId>commons-codec</artifactId>
+        <version>${commons-codec.version}</version>
+      </dependency>
+      <!-- A transitive dependency: ZooKeeper and Testcontainers request different versions. -->
+      <dependency>
+        <groupId>commons-io</groupId>
+        <artifactId>commons-io</artifactId>
+        <version>${commons-io.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>info.picocli</groupId>
+        <artifactId>picocli</artifactId>
+        <version>${picocli.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.dropwizard.metrics</groupId>
+        <artifactId>metrics-core</artifactId>
+        <version>${metrics-core.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.etcd</groupId>
+        <artifactId>jetcd-common</artifactId>
+        <version>${jetcd.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.etcd</groupId>
+        <artifactId>jetcd-core</artifactId>
+        <version>${jetcd.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.github.java-diff-utils</groupId>
+        <artifactId>java-diff-utils</artifactId>
+        <version>${java-diff-utils.version}</version>
+      </dependency>
+      <!-- A transitive dependency: jetcd's own version has known vulnerabilities. -->
+      <dependency>
+        <groupId>io.vertx</groupId>
+        <artifactId>vertx-core</artifactId>
+        <version>${vertx.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.vertx</groupId>
+        <artifactId>vertx-grpc</artifactId>
+        <version>${vertx.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>net.java.dev.jna</groupId>
+        <artifactId>jna</artifactId>
+        <version>${jna.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.curator</groupId>
+        <artifactId>curator-client</artifactId>
+        <version>${curator.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.curator</groupId>
+        <artifactId>curator-framework</artifactId>
+        <version>${curator.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.httpcomponents</groupId>
+        <artifactId>httpclient</artifactId>
+        <version>${httpclient.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.httpcomponents</groupId>
+        <artifactId>httpcore</artifactId>
+        <version>${httpcore.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.zookeeper</groupId>
+        <artifactId>zookeeper</artifactId>
+        <version>${zookeeper.version}</version>
+        <exclusions>
+          <exclusion>
+            <groupId>ch.qos.logback</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+          <!-- ZooKeeper uses the JDK's NIO and TLS, so Netty's native libraries are not needed. -->
+          <exclusion>
+            <groupId>io.netty</groupId>
+            <artifactId>netty-tcnative-boringssl-static</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>io.netty</groupId>
+            <artifactId>netty-transport-native-epoll</artifactId>
+          </exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.zookeeper</groupId>
+        <artifactId>zookeeper-jute</artifactId>
+        <version>${zookeeper.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.checkerframework</groupId>
+        <artifactId>checker-qual</artifactId>
+        <version>${checker-qual.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.eclipse.jetty</groupId>
+        <artifactId>jetty-http</artifactId>
+        <version>${jetty.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.eclipse.jetty</groupId>
+        <artifactId>jetty-io</artifactId>
+        <version>${jetty.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.eclipse.jetty</groupId>
+        <artifactId>jetty-server</artifactId>
+        <version>${jetty.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.eclipse.jetty</groupId>
+        <artifactId>jetty-util</artifactId>
+        <version>${jetty.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.postgresql</groupId>
+        <artifactId>postgresql</artifactId>
+        <version>${postgresql.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.slf4j</groupId>
+        <artifactId>jul-to-slf4j</artifactId>
+        <version>${slf4j.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.slf4j</groupId>
+        <artifactId>slf4j-api</artifactId>
+        <version>${slf4j.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.slf4j</groupId>
+        <artifactId>slf4j-simple</artifactId>
+        <version>${slf4j.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.xerial.snappy</groupId>
+        <artifactId>snappy-java</artifactId>
+        <version>${snappy-java.version}</version>
+      </dependency>
+      <!-- This must be the version that Jackson uses. -->
+      <dependency>
+        <groupId>org.yaml</groupId>
+        <artifactId>snakeyaml</artifactId>
+        <version>${snakeyaml.version}</version>
+      </dependency>
     </dependencies>
   </dependencyManagement>
 
   <dependencies>
-    <!-- Marks what may be null; not needed at run time. -->
+    <!-- Nullness annotations, which are not needed at run time. -->
     <dependency>
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
       <scope>provided</scope>
     </dependency>
-    <!-- bin/test runs each class of integration tests with it. -->
+    <!-- bin/test runs each integration test class with the console launcher. -->
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-console</artifactId>
@@ -202,7 +445,7 @@
           </configuration>
           <executions>
             <execution>
-              <id>format-is-checked</id>
+              <id>check-format</id>
               <phase>verify</phase>
               <goals>
                 <goal>check</goal>
@@ -215,7 +458,7 @@
           <artifactId>japicmp-maven-plugin</artifactId>
           <version>0.25.4</version>
           <configuration>
-            <!-- What the last release promised; until there is one, what the first is to. Replaced at a release, never else. -->
+            <!-- The API of the last release, or the planned API of the first one. Replace it only at a release. -->
             <oldVersion>
               <file>
                 <path>${project.basedir}/src/api/baseline.jar</path>
@@ -237,7 +480,7 @@
           </configuration>
           <executions>
             <execution>
-              <id>what-was-promised-is-kept</id>
+              <id>check-compatibility</id>
               <phase>verify</phase>
               <goals>
                 <goal>cmp</goal>
@@ -281,7 +524,7 @@
             <execution>
               <id>default-testCompile</id>
               <configuration>
-                <!-- A test may pass a null to see what happens. -->
+                <!-- Tests may pass null on purpose, so NullAway is off. -->
                 <compilerArgs combine.self="override">
                   <arg>-Xlint:all,-processing,-serial,-classfile,-options</arg>
                   <arg>-Werror</arg>
@@ -301,7 +544,7 @@
           <executions>
             <!-- ClassPathTest reads the run-time class path of each module. -->
             <execution>
-              <id>class-path-is-listed</id>
+              <id>runtime-classpath</id>
               <phase>generate-test-resources</phase>
               <goals>
                 <goal>build-classpath</goal>
@@ -313,7 +556,7 @@
             </execution>
             <!-- For bin/test, which runs the integration tests itself. -->
             <execution>
-              <id>class-path-of-tests-is-listed</id>
+              <id>test-classpath</id>
               <phase>package</phase>
               <goals>
                 <goal>build-classpath</goal>
@@ -324,14 +567,14 @@
               </configuration>
             </execution>
             <execution>
-              <id>what-is-used-is-declared</id>
+              <id>analyze</id>
               <phase>verify</phase>
               <goals>
                 <goal>analyze-only</goal>
               </goals>
               <configuration>
                 <failOnWarning>true</failOnWarning>
-                <!-- An aggregate of the parts that tests use. -->
+                <!-- These are annotations, aggregates or logging back ends, which the bytecode does not refer to. -->
                 <ignoredUnusedDeclaredDependencies>
                   <ignoredUnusedDeclaredDependency>org.jspecify:jspecify</ignoredUnusedDeclaredDependency>
                   <ignoredUnusedDeclaredDependency>org.junit.jupiter:junit-jupiter</ignoredUnusedDeclaredDependency>
@@ -358,7 +601,7 @@
           <version>3.7.0</version>
           <executions>
             <execution>
-              <id>house-rules</id>
+              <id>build-rules</id>
               <goals>
                 <goal>enforce</goal>
               </goals>
@@ -388,6 +631,18 @@
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-jar-plugin</artifactId>
           <version>3.5.1</version>
+          <executions>
+            <execution>
+              <id>default-jar</id>
+              <configuration>
+                <archive>
+                  <manifestEntries>
+                    <Automatic-Module-Name>${module.name}</Automatic-Module-Name>
+                  </manifestEntries>
+                </archive>
+              </configuration>
+            </execution>
+          </executions>
         </plugin>
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
@@ -410,6 +665,7 @@
           <version>3.5.5</version>
           <configuration>
             <argLine>-Xmx768m -XX:+UseSerialGC ${test.jvm}</argLine>
+            <skipTests>${skipUnitTests}</skipTests>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>
@@ -429,6 +685,92 @@
       <modules>
         <module>launcher/deb</module>
       </modules>
+    </profile>
+    <profile>
+      <!-- Runs the integration tests (*IT). The servers that they start must be installed: see bin/dev/install-test-tools. -->
+      <id>it</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <version>3.5.5</version>
+            <configuration>
+              <argLine>-Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
+              <classesDirectory>${project.build.outputDirectory}</classesDirectory>
+              <environmentVariables>
+                <JAVA_HOME>${java.home}</JAVA_HOME>
+              </environmentVariables>
+              <excludedGroups>${it.excludedGroups}</excludedGroups>
+              <failIfNoSpecifiedTests>false</failIfNoSpecifiedTests>
+              <jvm>${it.java}</jvm>
+              <reuseForks>false</reuseForks>
+              <trimStackTrace>false</trimStackTrace>
+              <useManifestOnlyJar>false</useManifestOnlyJar>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>integration-test</goal>
+                  <goal>verify</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- With -Dit.test=NAME, only that test runs, even if it is tagged as long. -->
+      <id>named-it</id>
+      <activation>
+        <property>
+          <name>it.test</name>
+        </property>
+      </activation>
+      <properties>
+        <it.excludedGroups />
+        <skipUnitTests>true</skipUnitTests>
+      </properties>
+    </profile>
+    <profile>
+      <!-- Attaches the sources and Javadoc jars. -->
+      <id>release</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <version>3.11.3</version>
+            <configuration>
+              <doclint>all,-missing</doclint>
+              <failOnWarnings>true</failOnWarnings>
+              <legacyMode>true</legacyMode>
+              <notimestamp>true</notimestamp>
+              <quiet>true</quiet>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.3.1</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar-no-fork</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
   </profiles>
 </project>

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Builds the tree and runs its tests; bin/test --help tells how to use it.
+"""Builds the project and runs its tests. See bin/test --help for usage.
 
 First Maven runs everything that needs no server: unit tests, the simulator and the static checks. Then the integration tests
 (classes *IT) run, each class in its own process, several at a time.
 
-A machine may be frozen for seconds, for example a virtual machine that is moved, or one whose disk does not answer. If a class
+A machine may be frozen for seconds, for example a virtual machine that is moved, or one whose disk stalls. If a class
 failed only by a timeout (WaitRanOut, or JUnit's own time limit) and the machine was frozen while it ran, it is run again, at most
 twice, and listed at the end. Every other failure counts at once, such as two primaries or a lost row.
 """
@@ -26,11 +26,14 @@ import xml.etree.ElementTree as xml
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 # The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
-SLOWEST = ["EtcdClusterIT", "AsCapturedIT", "LifeIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
+SLOWEST = ["EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
            "KubernetesContractIT"]
 
-# These modules' tests start PostgreSQL themselves, which does not run as root. If root runs them, their java runs as postgres.
+# These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
+
+# These classes build the whole project from scratch.
+BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitRanOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0
@@ -39,14 +42,14 @@ CLASS_MINUTES_MAX = 20
 GATE_MINUTES = 20
 SUITES = ["gate", "long", "bad-days", "versions", "containers", "kubernetes"]
 
-# Debian 12 has version 15. Every change is also tested with the newest version, and with the others if --all is given.
+# Debian 12 ships PostgreSQL 15. The default suite also tests the newest version; --all tests the other versions too.
 NEWEST_POSTGRES = [18]
 OTHER_POSTGRES = [13, 14, 16, 17]
 IN_MEMORY_BYTES = 4 << 30
 
 
 class StallWatch(threading.Thread):
-    """Measures for how long the machine was frozen: this thread only sleeps, and notes when it wakes up late."""
+    """Detects freezes of the machine: this thread sleeps in a loop and records each late wake-up."""
 
     def __init__(self):
         super().__init__(daemon=True)
@@ -67,7 +70,7 @@ class StallWatch(threading.Thread):
 
 
 class TestClass:
-    version = postgres = None  # the major version that it runs on and its bin directory; None for this machine's own
+    version = postgres = None  # PostgreSQL major version and bin directory; None for the installed version
 
     def __init__(self, file):
         self.module, path = file.split("/src/test/java/")
@@ -77,9 +80,9 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
-        # A whole Kubernetes needs the machine for itself: beside other classes it would exceed CLASS_MINUTES_MAX.
+        # With a Kubernetes node or a build from scratch, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
-        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple in BUILDS
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -109,10 +112,10 @@ def slowest_first(test):
 
 
 def on_other_versions(tests, versions, notes):
-    """Repeats the adapter's tests on each of these versions of PostgreSQL. Missing versions are listed at the end."""
+    """Repeats the pg-adapter tests on each of these versions of PostgreSQL. Missing versions are listed at the end."""
     found = []
     for version in versions:
-        asked = subprocess.run(["bin/install-test-tools", "--postgres", str(version)], cwd=ROOT, stdout=subprocess.PIPE, text=True,
+        asked = subprocess.run(["bin/dev/install-test-tools", "--postgres", str(version)], cwd=ROOT, stdout=subprocess.PIPE, text=True,
                                check=False)
         if asked.returncode:
             notes.append(f"NOT TESTED: PostgreSQL {version} is not installed")
@@ -127,12 +130,12 @@ def on_other_versions(tests, versions, notes):
 
 
 def with_kubernetes(tests, notes):
-    """Installs an API server. If there is none to be had, its tests are left out and named at the end."""
+    """Installs kube-apiserver. If that fails, the Kubernetes tests are skipped and listed at the end."""
     needing = [test.simple for test in tests if test.needs_kubernetes]
-    if not needing or subprocess.run(["bin/install-test-tools", "--kubernetes"], cwd=ROOT, stdout=subprocess.DEVNULL,
+    if not needing or subprocess.run(["bin/dev/install-test-tools", "--kubernetes"], cwd=ROOT, stdout=subprocess.DEVNULL,
                                      check=False).returncode == 0:
         return tests
-    notes.append(f"NOT TESTED: {', '.join(needing)}: install micromamba, or let KUBEBUILDER_ASSETS name a folder with "
+    notes.append(f"NOT TESTED: {', '.join(needing)}: install micromamba, or set KUBEBUILDER_ASSETS to a directory with "
                  "kube-apiserver and etcd")
     return [test for test in tests if not test.needs_kubernetes]
 
@@ -148,8 +151,8 @@ def named(names):
     unknown = [name for name in names if name not in {test.simple for test in tests}]
     if unknown:
         known = " ".join(sorted(test.simple for test in tests))
-        sys.exit(f"bin/test: no integration test is called {unknown[0]}. There are: {known}\n"
-                 "Units run by Maven: mvn -pl ha-core -am test -Dtest=NAME -Dsurefire.failIfNoSpecifiedTests=false")
+        sys.exit(f"bin/test: unknown integration test {unknown[0]}. Available tests: {known}\n"
+                 "To run a unit test, use Maven: mvn -pl ha-core -am test -Dtest=NAME -Dsurefire.failIfNoSpecifiedTests=false")
     return [test for test in tests if test.simple in names]
 
 
@@ -161,7 +164,7 @@ def build(only_build):
 
 
 class Workplace:
-    """The folders of this run. They are in memory if there is enough, because an fsync is fast there."""
+    """The temporary directories of this run. They are in /dev/shm if it has enough space, because fsync is fast there."""
 
     def __init__(self):
         memory = "/dev/shm"
@@ -179,7 +182,7 @@ class Workplace:
         return path
 
     def install_program(self):
-        """Installs the program like the Debian package, with the class data archives, which halve the time of each start."""
+        """Installs the program like the Debian package, with the class data archives, which halve the startup time."""
         os.makedirs(os.path.join(self.program, "bin"))
         for source, target in (("launcher/target/pgregent.jar", "pgregent.jar"), ("bin/regent", "bin/regent"),
                                ("bin/regentctl", "bin/regentctl")):
@@ -193,14 +196,14 @@ class Workplace:
                     os.chmod(os.path.join(self.program, file), 0o644)
 
     def remove(self):
-        """Removes the folders and ends all processes in them: after Ctrl-C or a killed class, servers may still run."""
+        """Kills the processes that use the directories, then deletes them. Servers may outlive Ctrl-C or a killed test."""
         for process in glob.glob("/proc/[0-9]*"):
             try:
                 with open(f"{process}/cmdline", encoding="utf-8", errors="replace") as words:
                     if self.folder in words.read():
                         os.kill(int(process.rsplit("/", 1)[1]), signal.SIGKILL)
             except (FileNotFoundError, ProcessLookupError, PermissionError):
-                continue  # It has ended, or is not ours.
+                continue  # The process has exited, or belongs to another user.
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
@@ -209,7 +212,7 @@ class Outcome:
         self.test, self.seconds, self.busy, self.tests, self.skipped = test, seconds, busy, tests, skipped
         self.failures, self.code = list(failures), code
         if not self.failures and code:
-            self.failures = [("", f"the process ended with {code} and named no failed test")]
+            self.failures = [("", f"the test JVM exited with code {code} but reported no failed test")]
 
     @property
     def only_waited(self):
@@ -217,7 +220,7 @@ class Outcome:
 
 
 def run_class(test, place, ttl):
-    """Runs one class in its own process, in the module's folder, with its output in a file."""
+    """Runs one class in its own process, in the module's directory, and writes its output to a file."""
     module = os.path.join(ROOT, test.module)
     with open(os.path.join(module, "target", "test-classpath.txt"), encoding="utf-8") as listed:
         class_path = ":".join([f"{module}/target/test-classes", f"{module}/target/classes", listed.read().strip()])
@@ -243,14 +246,14 @@ def run_class(test, place, ttl):
                                    stderr=subprocess.STDOUT, start_new_session=True)
         killer = threading.Timer(CLASS_MINUTES_MAX * 60, os.killpg, (process.pid, signal.SIGKILL))
         killer.start()
-        # Includes the CPU time of child processes that it has waited for.
+        # The resource usage includes the child processes that the test JVM has waited for.
         _, status, used = os.wait4(process.pid, 0)
         killer.cancel()
         code = process.returncode = os.waitstatus_to_exitcode(status)
     seconds = time.monotonic() - began
     busy = used.ru_utime + used.ru_stime
     if code == -signal.SIGKILL and seconds >= CLASS_MINUTES_MAX * 60:
-        return Outcome(test, seconds, busy, failures=[("", f"did not end within {CLASS_MINUTES_MAX} minutes")])
+        return Outcome(test, seconds, busy, failures=[("", f"did not finish within {CLASS_MINUTES_MAX} minutes")])
     tests = skipped = 0
     failures = []
     for report in glob.glob(f"{reports}/*.xml"):
@@ -262,7 +265,7 @@ def run_class(test, place, ttl):
                 failures += [(found.get("type", ""), f"{case.get('name')}: {found.get('message', '')[:2000]}")
                              for found in case.findall(kind)]
     if tests == 0 and not code:
-        failures.append(("", "no test was found in it"))
+        failures.append(("", "the class contains no tests"))
     return Outcome(test, seconds, busy, tests, skipped, failures, code)
 
 
@@ -273,20 +276,20 @@ def run_patiently(test, place, ttl, stalls, repeated):
         still = stalls.worst(began)
         if not outcome.only_waited or still < STOOD_STILL_SECONDS or run == RUNS_MAX:
             break
-        repeated.append(f"{test.simple}: the machine stood still for {still:.1f} s, and a wait ran out: "
+        repeated.append(f"{test.simple}: the machine was frozen for {still:.1f} s, and the test timed out: "
                         f"{outcome.failures[0][1].splitlines()[0][:200]}")
-        print(f"again  {test.simple}: a wait ran out while the machine stood still for {still:.1f} s", flush=True)
+        print(f"retry  {test.simple}: the test timed out while the machine was frozen for {still:.1f} s", flush=True)
     word = "FAILED" if outcome.failures else "ok    "
     print(f"{word} {outcome.seconds:6.1f} s  {test.simple} ({outcome.tests} tests, {outcome.busy:.0f} s of processor time)", flush=True)
     for _, message in outcome.failures:
         print("       " + message.replace("\n", "\n       "), flush=True)
     if outcome.failures:
-        print(f"       all it printed: target/it/{test.simple}.txt", flush=True)
+        print(f"       full output: target/it/{test.simple}.txt", flush=True)
     return outcome
 
 
 def surefire(since):
-    """Returns the seconds and the numbers of tests, failures and skipped tests of each class that Maven ran."""
+    """Yields the duration, name and counts (tests, failures, errors, skipped) of each test class that Maven ran."""
     for report in glob.glob("**/target/surefire-reports/TEST-*.xml", root_dir=ROOT, recursive=True):
         if os.path.getmtime(os.path.join(ROOT, report)) >= since:
             suite = xml.parse(os.path.join(ROOT, report)).getroot()
@@ -327,7 +330,7 @@ def main():
         tests.sort(key=slowest_first)
         shutil.rmtree(os.path.join(ROOT, "target", "it"), ignore_errors=True)
         os.makedirs(os.path.join(ROOT, "target", "it"))
-        # The ttl is six times the longest time for which this machine was frozen so far.
+        # The test clusters use a ttl of six times the longest freeze of the machine so far, between 8 and 30 s.
         ttl = min(30, max(8, int(6 * stalls.worst(began)) + 1))
         print(f"\n{len(tests)} integration tests, {wanted.jobs} at a time; ttl {ttl} s", flush=True)
         place = Workplace()
@@ -340,7 +343,7 @@ def main():
         except KeyboardInterrupt:
             pool.shutdown(wait=False, cancel_futures=True)
             place.remove()
-            os._exit(130)  # Not sys.exit, which would wait for the classes that run.
+            os._exit(130)  # sys.exit would wait for the running test classes.
         finally:
             place.remove()
         for outcome in outcomes:
@@ -353,16 +356,16 @@ def main():
     for seconds, name, _ in rows[:20]:
         print(f"{seconds:7.1f}  {name}")
     if repeated:
-        print("\nRun again, for the machine had stood still:\n  " + "\n  ".join(repeated))
+        print("\nRetried because the machine was frozen:\n  " + "\n  ".join(repeated))
     for output in glob.glob("target/it/*.txt", root_dir=ROOT):
         with open(os.path.join(ROOT, output), encoding="utf-8", errors="replace") as log:
             notes += [line.strip() for line in log if line.startswith("NOT TESTED: ")]
     if notes:
         print("\n" + "\n".join(sorted(set(notes))))
     minutes = (time.monotonic() - began) / 60
-    print(f"\nbuilt in {(built - began) / 60:.1f} min, all in {minutes:.1f} min")
+    print(f"\nbuilt in {(built - began) / 60:.1f} min, total time {minutes:.1f} min")
     if minutes > GATE_MINUTES and suites == ["gate"]:
-        print(f"bin/test: more than {GATE_MINUTES} minutes. Make the slowest faster, or give a class @Tag(\"long\")")
+        print(f"bin/test: the run took over {GATE_MINUTES} minutes. Speed up the slowest classes, or mark one @Tag(\"long\")")
     # Starts a new line, because Maven may have left an escape sequence without a line end.
     print(f"\n{total - failed - skipped} passed, {failed} failed, {skipped} skipped")
     sys.exit(1 if failed or total == 0 else 0)

@@ -8,9 +8,13 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>dcs-consul</artifactId>
+  <artifactId>pgregent-dcs-consul</artifactId>
   <name>pgregent :: dcs-consul</name>
-  <description>Consul as the consensus store</description>
+  <description>Consul as the DCS</description>
+
+  <properties>
+    <module.name>org.pgregent.dcs.consul</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -32,7 +36,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -50,8 +54,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -91,13 +94,14 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>A store's back end knows dcs-spi and its client, nothing else of ours</message>
+                  <message>A DCS plug-in may depend on pgregent-dcs-spi, but on no other pgregent module</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

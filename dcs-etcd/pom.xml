@@ -8,9 +8,13 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>dcs-etcd</artifactId>
+  <artifactId>pgregent-dcs-etcd</artifactId>
   <name>pgregent :: dcs-etcd</name>
-  <description>etcd as the consensus store</description>
+  <description>etcd as the DCS</description>
+
+  <properties>
+    <module.name>org.pgregent.dcs.etcd</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -43,11 +47,93 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
+    </dependency>
+    <!-- An application does not inherit our dependency management. Declaring all Netty modules gives it one version of them. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-buffer</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec-dns</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec-http</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec-http2</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec-socks</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler-proxy</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-resolver</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-resolver-dns</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-unix-common</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <!-- The same applies to gRPC. -->
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-protobuf</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-protobuf-lite</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-stub</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <!-- The version that jetcd requests has known vulnerabilities. -->
+    <dependency>
+      <groupId>io.vertx</groupId>
+      <artifactId>vertx-core</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.vertx</groupId>
+      <artifactId>vertx-grpc</artifactId>
+      <scope>runtime</scope>
     </dependency>
     <dependency>
       <groupId>org.assertj</groupId>
@@ -61,8 +147,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -79,6 +164,16 @@
 
   <build>
     <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <configuration>
+          <!-- The compiler needs its protobuf classes, although our bytecode does not refer to them. -->
+          <usedDependencies>
+            <usedDependency>io.grpc:grpc-protobuf</usedDependency>
+          </usedDependencies>
+        </configuration>
+      </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-jar-plugin</artifactId>
@@ -102,13 +197,14 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>A store's back end knows dcs-spi and its client, nothing else of ours</message>
+                  <message>A DCS plug-in may depend on pgregent-dcs-spi, but on no other pgregent module</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

@@ -8,9 +8,13 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>dcs-kubernetes</artifactId>
+  <artifactId>pgregent-dcs-kubernetes</artifactId>
   <name>pgregent :: dcs-kubernetes</name>
-  <description>Kubernetes as the consensus store</description>
+  <description>Kubernetes as the DCS</description>
+
+  <properties>
+    <module.name>org.pgregent.dcs.kubernetes</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -27,7 +31,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -45,8 +49,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -81,13 +84,14 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>A store's back end knows dcs-spi and its client, nothing else of ours</message>
+                  <message>A DCS plug-in may depend on pgregent-dcs-spi, but on no other pgregent module</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

@@ -8,16 +8,15 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>dcs-spi</artifactId>
+  <artifactId>pgregent-dcs-spi</artifactId>
   <name>pgregent :: dcs-spi</name>
-  <description>What a consensus store must do, and the contract kit that tries it</description>
+  <description>The service provider interface for DCS plug-ins</description>
+
+  <properties>
+    <module.name>org.pgregent.dcs.spi</module.name>
+  </properties>
 
   <dependencies>
-    <dependency>
-      <groupId>com.github.docker-java</groupId>
-      <artifactId>docker-java-api</artifactId>
-      <scope>test</scope>
-    </dependency>
     <dependency>
       <groupId>com.tngtech.archunit</groupId>
       <artifactId>archunit</artifactId>
@@ -33,12 +32,6 @@
       <artifactId>junit-jupiter</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- For a part of the kit only: who does not use that needs none of it. -->
-    <dependency>
-      <groupId>org.testcontainers</groupId>
-      <artifactId>testcontainers</artifactId>
-      <scope>test</scope>
-    </dependency>
   </dependencies>
 
   <build>
@@ -46,17 +39,6 @@
       <plugin>
         <groupId>com.github.siom79.japicmp</groupId>
         <artifactId>japicmp-maven-plugin</artifactId>
-      </plugin>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-jar-plugin</artifactId>
-        <executions>
-          <execution>
-            <goals>
-              <goal>test-jar</goal>
-            </goals>
-          </execution>
-        </executions>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -70,7 +52,7 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>dcs-spi stands on the JDK alone</message>
+                  <message>pgregent-dcs-spi may depend only on the JDK</message>
                   <excludes>
                     <exclude>*:*:*:*:compile</exclude>
                     <exclude>*:*:*:*:runtime</exclude>

@@ -8,9 +8,13 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>dcs-zookeeper</artifactId>
+  <artifactId>pgregent-dcs-zookeeper</artifactId>
   <name>pgregent :: dcs-zookeeper</name>
-  <description>ZooKeeper as the consensus store, outside or embedded in the agents</description>
+  <description>ZooKeeper as the DCS, external or embedded in the agents</description>
+
+  <properties>
+    <module.name>org.pgregent.dcs.zookeeper</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -31,19 +35,19 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
-    <!-- TLS goes over Netty, and ZooKeeper looks whether the classes are there that would know of native code. -->
+    <!-- With TLS, ZooKeeper loads these classes to check for the native transport. -->
     <dependency>
       <groupId>io.netty</groupId>
       <artifactId>netty-transport-classes-epoll</artifactId>
       <scope>runtime</scope>
     </dependency>
-    <!-- ZooKeeper's server needs both of them but leaves it to its user to provide them. -->
+    <!-- The ZooKeeper server needs these two libraries, but declares them as provided. -->
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>
       <artifactId>metrics-core</artifactId>
@@ -52,6 +56,42 @@
     <dependency>
       <groupId>org.xerial.snappy</groupId>
       <artifactId>snappy-java</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <!-- An application does not inherit our dependency management. Declaring all Netty modules gives it one version of them. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-buffer</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-common</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-resolver</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-unix-common</artifactId>
       <scope>runtime</scope>
     </dependency>
     <dependency>
@@ -66,8 +106,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -107,13 +146,14 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>A store's back end knows dcs-spi and its client, nothing else of ours</message>
+                  <message>A DCS plug-in may depend on pgregent-dcs-spi, but on no other pgregent module</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

@@ -8,11 +8,11 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>examples</artifactId>
+  <artifactId>pgregent-examples</artifactId>
   <packaging>pom</packaging>
 
   <name>pgregent :: examples</name>
-  <description>Programs that use pgregent as a library, and plug-ins for it</description>
+  <description>An application that embeds pgregent, and a DCS plug-in. Both also build outside this tree.</description>
 
   <modules>
     <module>custom-dcs</module>

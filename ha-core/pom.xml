@@ -8,11 +8,12 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>ha-core</artifactId>
+  <artifactId>pgregent-ha-core</artifactId>
   <name>pgregent :: ha-core</name>
-  <description>Decides what one node of the cluster does next, and does it through ports</description>
+  <description>The HA loop: decides the next action of a node, and runs it through interfaces</description>
 
   <properties>
+    <module.name>org.pgregent.core</module.name>
     <!-- The simulator runs for minutes, and makes many short-lived objects. -->
     <test.jvm>-Xmn256m</test.jvm>
   </properties>
@@ -28,7 +29,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -51,8 +52,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -71,14 +71,15 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>ha-core knows dcs-spi, and no store, no PostgreSQL, no program around it</message>
+                  <message>pgregent-ha-core must not depend on a DCS plug-in, on PostgreSQL or on the launcher</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                     <exclude>org.postgresql</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

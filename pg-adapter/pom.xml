@@ -8,14 +8,20 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
 
-  <artifactId>pg-adapter</artifactId>
+  <artifactId>pgregent-pg-adapter</artifactId>
   <name>pgregent :: pg-adapter</name>
-  <description>PostgreSQL and the guard, as the agent's ports want them</description>
+  <description>Controls PostgreSQL and the guard process for the HA loop</description>
+
+  <properties>
+    <!-- These tests start PostgreSQL themselves, and it refuses to run as root. -->
+    <it.java>${project.basedir}/src/test/as-postgres/bin/java</it.java>
+    <module.name>org.pgregent.pg</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>ha-core</artifactId>
+      <artifactId>pgregent-ha-core</artifactId>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
@@ -52,8 +58,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -72,14 +77,15 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>pg-adapter knows ha-core alone</message>
+                  <message>pgregent-pg-adapter may depend on pgregent-ha-core, but on no other pgregent module</message>
                   <excludes>
                     <exclude>org.pgregent:*</exclude>
                     <exclude>com.google.inject</exclude>
                   </excludes>
                   <includes>
-                    <include>org.pgregent:ha-core</include>
-                    <include>org.pgregent:dcs-spi</include>
+                    <include>org.pgregent:pgregent-ha-core</include>
+                    <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>
               </rules>

@@ -1,12 +1,12 @@
-# The agents are their own store. The pods wait for the Secret "pgq": see docs/kubernetes.md.
+# The agents run an embedded ZooKeeper as their DCS. The pods wait for the Secret "pgq": see docs/kubernetes.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: pgq}
 spec:
   replicas: 3
-  ordinals: {start: 1} # a pod's number is the id of its server
+  ordinals: {start: 1} # a pod's ordinal is the ID of its ZooKeeper server
   serviceName: pgq
-  podManagementPolicy: Parallel # the quorum needs all three for its first start
+  podManagementPolicy: Parallel # the ZooKeeper quorum needs all three pods for its first start
   updateStrategy: {type: OnDelete} # `regentctl rollout pgq` replaces the pods, the primary last
   selector:
     matchLabels: {application: pgregent, cluster-name: pgq}
@@ -16,7 +16,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 300 # for the last checkpoint and the hand-over
+      terminationGracePeriodSeconds: 300 # for the shutdown checkpoint and the switchover
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -84,14 +84,14 @@ spec:
                 postgresql:
                   listen: 0.0.0.0:5432
                   connect_address: $(POD_IP):5432
-                  data_dir: /var/lib/postgresql/data # below the mount point, so that the state folder is on the volume, too
+                  data_dir: /var/lib/postgresql/data # below the mount point, so that the state directory is on the volume, too
                   pgpass: /tmp/pgpass
                   use_unix_socket: true
                   parameters: {unix_socket_directories: /run/postgresql}
                   authentication:
                     superuser: {username: postgres, password: '$(PATRONI_SUPERUSER_PASSWORD)'}
                     replication: {username: replicator, password: '$(PATRONI_REPLICATION_PASSWORD)'}
-          startupProbe: # an agent answers only after it has reached the store
+          startupProbe: # an agent answers only after it has reached the DCS
             httpGet: {path: /liveness, port: rest}
             periodSeconds: 2
             failureThreshold: 900
@@ -107,7 +107,7 @@ spec:
             - {name: data, mountPath: /var/lib/postgresql}
             - {name: sockets, mountPath: /run/postgresql}
             - {name: tmp, mountPath: /tmp}
-            - {name: shm, mountPath: /dev/shm} # the usual 64 MB are too few for parallel queries
+            - {name: shm, mountPath: /dev/shm} # the default 64 MB is too small for parallel queries
       volumes:
         - {name: sockets, emptyDir: {}}
         - {name: tmp, emptyDir: {}}

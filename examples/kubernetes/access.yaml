@@ -1,4 +1,4 @@
-# The agents' rights: read pods and Endpoints of this namespace, and change only those of this cluster.
+# The agents' RBAC permissions: read pods and Endpoints of this namespace, and change only those of this cluster.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: pg}

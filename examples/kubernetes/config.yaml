@@ -1,4 +1,4 @@
-# What is the same in all pods. Names, addresses and passwords are variables in statefulset.yaml.
+# The configuration that all pods share. Names, addresses and passwords are variables in statefulset.yaml.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: pg-agent}
@@ -30,7 +30,7 @@ data:
             - host replication replicator all scram-sha-256
     postgresql:
       listen: 0.0.0.0:5432
-      data_dir: /var/lib/postgresql/data # below the mount point, so that the state folder is on the volume, too
+      data_dir: /var/lib/postgresql/data # below the mount point, so that the state directory is on the volume, too
       pgpass: /tmp/pgpass
       use_unix_socket: true
       parameters: {unix_socket_directories: /run/postgresql}

@@ -14,7 +14,7 @@ spec:
     spec:
       serviceAccountName: pg
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 300 # for the last checkpoint and the hand-over
+      terminationGracePeriodSeconds: 300 # for the shutdown checkpoint and the switchover
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -50,7 +50,7 @@ spec:
             - {name: PATRONI_RESTAPI_USERNAME, value: admin}
             - {name: PATRONI_RESTAPI_PASSWORD, valueFrom: {secretKeyRef: {name: pg, key: restapi}}}
             - {name: PATRONICTL_CONFIG_FILE, value: /etc/pgregent}
-          startupProbe: # an agent answers only after it has reached the store
+          startupProbe: # an agent answers only after it has reached the DCS
             httpGet: {path: /liveness, port: rest}
             periodSeconds: 2
             failureThreshold: 900
@@ -67,7 +67,7 @@ spec:
             - {name: config, mountPath: /etc/pgregent}
             - {name: sockets, mountPath: /run/postgresql}
             - {name: tmp, mountPath: /tmp}
-            - {name: shm, mountPath: /dev/shm} # the usual 64 MB are too few for parallel queries
+            - {name: shm, mountPath: /dev/shm} # the default 64 MB is too small for parallel queries
       volumes:
         - {name: config, configMap: {name: pg-agent}}
         - {name: sockets, emptyDir: {}}

@@ -11,7 +11,11 @@
 
   <artifactId>pgregent-agent</artifactId>
   <name>pgregent :: agent</name>
-  <description>An agent to embed: its configuration, its parts put together, its REST interface. The program runs the same one.</description>
+  <description>The embeddable agent, with its configuration and REST API</description>
+
+  <properties>
+    <module.name>org.pgregent</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -48,15 +52,15 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>ha-core</artifactId>
+      <artifactId>pgregent-ha-core</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pg-adapter</artifactId>
+      <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -98,8 +102,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -112,8 +115,9 @@
         <configuration>
           <parameter>
             <includes>
-              <include>org.pgregent.launcher.api</include>
+              <include>org.pgregent</include>
             </includes>
+            <includeExclusively>true</includeExclusively>
           </parameter>
         </configuration>
       </plugin>
@@ -140,20 +144,20 @@
             <configuration>
               <rules>
                 <bannedDependencies>
-                  <message>an agent finds its stores by ServiceLoader</message>
+                  <message>The agent finds DCS plug-ins with ServiceLoader, and must not depend on them</message>
                   <excludes>
-                    <exclude>org.pgregent:dcs-consul:*:*:compile</exclude>
-                    <exclude>org.pgregent:dcs-consul:*:*:provided</exclude>
-                    <exclude>org.pgregent:dcs-consul:*:*:runtime</exclude>
-                    <exclude>org.pgregent:dcs-kubernetes:*:*:compile</exclude>
-                    <exclude>org.pgregent:dcs-kubernetes:*:*:provided</exclude>
-                    <exclude>org.pgregent:dcs-kubernetes:*:*:runtime</exclude>
-                    <exclude>org.pgregent:dcs-etcd:*:*:compile</exclude>
-                    <exclude>org.pgregent:dcs-etcd:*:*:provided</exclude>
-                    <exclude>org.pgregent:dcs-etcd:*:*:runtime</exclude>
-                    <exclude>org.pgregent:dcs-zookeeper:*:*:compile</exclude>
-                    <exclude>org.pgregent:dcs-zookeeper:*:*:provided</exclude>
-                    <exclude>org.pgregent:dcs-zookeeper:*:*:runtime</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-consul:*:*:compile</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-consul:*:*:provided</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-consul:*:*:runtime</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-kubernetes:*:*:compile</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-kubernetes:*:*:provided</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-kubernetes:*:*:runtime</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-etcd:*:*:compile</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-etcd:*:*:provided</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-etcd:*:*:runtime</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-zookeeper:*:*:compile</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-zookeeper:*:*:provided</exclude>
+                    <exclude>org.pgregent:pgregent-dcs-zookeeper:*:*:runtime</exclude>
                   </excludes>
                 </bannedDependencies>
               </rules>

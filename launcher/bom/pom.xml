@@ -2,17 +2,14 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!--
-    No parent: a program that imports this gets the versions of what runs, and none of the tests' libraries. It also gets the versions
-    of what our artifacts use. Without them Maven mixes those that each library asks for: one half of Netty older than the other.
-  -->
+  <!-- This POM has no parent, so importing it does not change the version of any other library in an application. -->
   <groupId>org.pgregent</groupId>
   <artifactId>pgregent-bom</artifactId>
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
 
   <name>pgregent :: bom</name>
-  <description>The versions of pgregent's artifacts and of what they use, for programs that embed it</description>
+  <description>The versions of pgregent's artifacts</description>
 
   <licenses>
     <license>
@@ -21,98 +18,46 @@
     </license>
   </licenses>
 
-  <properties>
-    <checker-qual.version>3.55.1</checker-qual.version>
-    <commons-codec.version>1.19.0</commons-codec.version>
-    <commons-io.version>2.20.0</commons-io.version>
-    <consul-api.version>1.4.5</consul-api.version>
-    <curator.version>5.9.0</curator.version>
-    <error-prone-annotations.version>2.47.0</error-prone-annotations.version>
-    <grpc.version>1.70.0</grpc.version>
-    <gson.version>2.10.1</gson.version>
-    <guava.version>33.6.0-jre</guava.version>
-    <guice.version>7.0.0</guice.version>
-    <httpclient.version>4.5.14</httpclient.version>
-    <httpcore.version>4.4.16</httpcore.version>
-    <jackson.version>2.22.4</jackson.version>
-    <java-diff-utils.version>4.12</java-diff-utils.version>
-    <jetcd.version>0.8.5</jetcd.version>
-    <jetty.version>12.1.14</jetty.version>
-    <jna.version>5.18.1</jna.version>
-    <logback.version>1.6.6</logback.version>
-    <metrics-core.version>4.2.40</metrics-core.version>
-    <netty.version>4.1.140.Final</netty.version>
-    <picocli.version>4.7.7</picocli.version>
-    <postgresql.version>42.7.14</postgresql.version>
-    <slf4j.version>2.0.20</slf4j.version>
-    <snakeyaml.version>2.5</snakeyaml.version>
-    <snappy-java.version>1.1.10.7</snappy-java.version>
-    <vertx.version>4.5.27</vertx.version>
-    <zookeeper.version>3.9.5</zookeeper.version>
-  </properties>
-
   <dependencyManagement>
     <dependencies>
       <dependency>
-        <groupId>com.fasterxml.jackson</groupId>
-        <artifactId>jackson-bom</artifactId>
-        <version>${jackson.version}</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-      <dependency>
-        <groupId>io.grpc</groupId>
-        <artifactId>grpc-bom</artifactId>
-        <version>${grpc.version}</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-      <dependency>
-        <groupId>io.netty</groupId>
-        <artifactId>netty-bom</artifactId>
-        <version>${netty.version}</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-      <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-consul</artifactId>
+        <artifactId>pgregent-dcs-consul</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-kubernetes</artifactId>
+        <artifactId>pgregent-dcs-kubernetes</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-etcd</artifactId>
+        <artifactId>pgregent-dcs-etcd</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-spi</artifactId>
+        <artifactId>pgregent-dcs-spi</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>dcs-spi</artifactId>
-        <version>${project.version}</version>
-        <type>test-jar</type>
-      </dependency>
-      <dependency>
-        <groupId>org.pgregent</groupId>
-        <artifactId>dcs-zookeeper</artifactId>
+        <artifactId>pgregent-dcs-testkit</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>ha-core</artifactId>
+        <artifactId>pgregent-dcs-zookeeper</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>pg-adapter</artifactId>
+        <artifactId>pgregent-ha-core</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-pg-adapter</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
@@ -120,204 +65,13 @@
         <artifactId>pgregent-agent</artifactId>
         <version>${project.version}</version>
       </dependency>
-      <dependency>
-        <groupId>ch.qos.logback</groupId>
-        <artifactId>logback-classic</artifactId>
-        <version>${logback.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>ch.qos.logback</groupId>
-        <artifactId>logback-core</artifactId>
-        <version>${logback.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>com.ecwid.consul</groupId>
-        <artifactId>consul-api</artifactId>
-        <version>${consul-api.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>com.google.code.gson</groupId>
-        <artifactId>gson</artifactId>
-        <version>${gson.version}</version>
-      </dependency>
-      <!-- Not ours to use: Guava and gRPC want different ones. -->
-      <dependency>
-        <groupId>com.google.errorprone</groupId>
-        <artifactId>error_prone_annotations</artifactId>
-        <version>${error-prone-annotations.version}</version>
-      </dependency>
-      <!-- Not ours to use: Guice and Curator want different ones. -->
-      <dependency>
-        <groupId>com.google.guava</groupId>
-        <artifactId>guava</artifactId>
-        <version>${guava.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>com.google.inject</groupId>
-        <artifactId>guice</artifactId>
-        <version>${guice.version}</version>
-      </dependency>
-      <!-- Not ours to use: consul-api and Testcontainers want different ones. -->
-      <dependency>
-        <groupId>commons-codec</groupId>
-        <artifactId>commons-codec</artifactId>
-        <version>${commons-codec.version}</version>
-      </dependency>
-      <!-- Not ours to use: ZooKeeper and Testcontainers want different ones. -->
-      <dependency>
-        <groupId>commons-io</groupId>
-        <artifactId>commons-io</artifactId>
-        <version>${commons-io.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>info.picocli</groupId>
-        <artifactId>picocli</artifactId>
-        <version>${picocli.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>io.dropwizard.metrics</groupId>
-        <artifactId>metrics-core</artifactId>
-        <version>${metrics-core.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>io.etcd</groupId>
-        <artifactId>jetcd-common</artifactId>
-        <version>${jetcd.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>io.etcd</groupId>
-        <artifactId>jetcd-core</artifactId>
-        <version>${jetcd.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>io.github.java-diff-utils</groupId>
-        <artifactId>java-diff-utils</artifactId>
-        <version>${java-diff-utils.version}</version>
-      </dependency>
-      <!-- Not ours to use: jetcd's own version has known holes. -->
-      <dependency>
-        <groupId>io.vertx</groupId>
-        <artifactId>vertx-core</artifactId>
-        <version>${vertx.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>io.vertx</groupId>
-        <artifactId>vertx-grpc</artifactId>
-        <version>${vertx.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>net.java.dev.jna</groupId>
-        <artifactId>jna</artifactId>
-        <version>${jna.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.curator</groupId>
-        <artifactId>curator-client</artifactId>
-        <version>${curator.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.curator</groupId>
-        <artifactId>curator-framework</artifactId>
-        <version>${curator.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.httpcomponents</groupId>
-        <artifactId>httpclient</artifactId>
-        <version>${httpclient.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.httpcomponents</groupId>
-        <artifactId>httpcore</artifactId>
-        <version>${httpcore.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.zookeeper</groupId>
-        <artifactId>zookeeper</artifactId>
-        <version>${zookeeper.version}</version>
-        <exclusions>
-          <exclusion>
-            <groupId>ch.qos.logback</groupId>
-            <artifactId>*</artifactId>
-          </exclusion>
-          <!-- Java's own NIO and TLS are ZooKeeper's default; of Netty its server only wants some classes to be there. -->
-          <exclusion>
-            <groupId>io.netty</groupId>
-            <artifactId>netty-tcnative-boringssl-static</artifactId>
-          </exclusion>
-          <exclusion>
-            <groupId>io.netty</groupId>
-            <artifactId>netty-transport-native-epoll</artifactId>
-          </exclusion>
-        </exclusions>
-      </dependency>
-      <dependency>
-        <groupId>org.apache.zookeeper</groupId>
-        <artifactId>zookeeper-jute</artifactId>
-        <version>${zookeeper.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.checkerframework</groupId>
-        <artifactId>checker-qual</artifactId>
-        <version>${checker-qual.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.eclipse.jetty</groupId>
-        <artifactId>jetty-http</artifactId>
-        <version>${jetty.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.eclipse.jetty</groupId>
-        <artifactId>jetty-io</artifactId>
-        <version>${jetty.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.eclipse.jetty</groupId>
-        <artifactId>jetty-server</artifactId>
-        <version>${jetty.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.eclipse.jetty</groupId>
-        <artifactId>jetty-util</artifactId>
-        <version>${jetty.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.postgresql</groupId>
-        <artifactId>postgresql</artifactId>
-        <version>${postgresql.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.slf4j</groupId>
-        <artifactId>jul-to-slf4j</artifactId>
-        <version>${slf4j.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.slf4j</groupId>
-        <artifactId>slf4j-api</artifactId>
-        <version>${slf4j.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.slf4j</groupId>
-        <artifactId>slf4j-simple</artifactId>
-        <version>${slf4j.version}</version>
-      </dependency>
-      <dependency>
-        <groupId>org.xerial.snappy</groupId>
-        <artifactId>snappy-java</artifactId>
-        <version>${snappy-java.version}</version>
-      </dependency>
-      <!-- The one Jackson reads YAML with. -->
-      <dependency>
-        <groupId>org.yaml</groupId>
-        <artifactId>snakeyaml</artifactId>
-        <version>${snakeyaml.version}</version>
-      </dependency>
     </dependencies>
   </dependencyManagement>
 
   <build>
     <pluginManagement>
       <plugins>
-        <!-- So that a goal of it can be called on the whole tree. -->
+        <!-- This lets 'mvn spotless:apply' run from the root directory. -->
         <plugin>
           <groupId>com.diffplug.spotless</groupId>
           <artifactId>spotless-maven-plugin</artifactId>

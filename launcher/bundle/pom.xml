@@ -9,12 +9,13 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
 
-  <artifactId>pgregent</artifactId>
-  <name>pgregent :: the program in one jar</name>
-  <description>The program with all stores; written to launcher/target/pgregent.jar. Whole clusters are tried here.</description>
+  <artifactId>pgregent-launcher</artifactId>
+  <name>pgregent :: launcher</name>
+  <description>The regent command with all DCS plug-ins; written to launcher/target/pgregent.jar</description>
 
   <properties>
-    <!-- The tests use libraries that come with the agent. Declared for tests, as the check wants it, they would be missing in the jar. -->
+    <module.name>org.pgregent.launcher</module.name>
+    <!-- The tests use transitive libraries of the agent. Declaring them with test scope, as the check demands, would drop them from the jar. -->
     <mdep.analyze.skip>true</mdep.analyze.skip>
   </properties>
 
@@ -37,15 +38,15 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>ha-core</artifactId>
+      <artifactId>pgregent-ha-core</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pg-adapter</artifactId>
+      <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
@@ -66,23 +67,28 @@
     <!-- Found by ServiceLoader. -->
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-consul</artifactId>
+      <artifactId>pgregent-dcs-consul</artifactId>
       <scope>runtime</scope>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-kubernetes</artifactId>
+      <artifactId>pgregent-dcs-kubernetes</artifactId>
       <scope>runtime</scope>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-etcd</artifactId>
+      <artifactId>pgregent-dcs-etcd</artifactId>
       <scope>runtime</scope>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-zookeeper</artifactId>
+      <artifactId>pgregent-dcs-zookeeper</artifactId>
       <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.tngtech.archunit</groupId>
+      <artifactId>archunit</artifactId>
+      <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>org.assertj</groupId>
@@ -96,55 +102,13 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>custom-dcs</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>dcs-consul</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>dcs-kubernetes</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>dcs-etcd</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>dcs-zookeeper</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-agent</artifactId>
       <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>pgregent-ctl</artifactId>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.testcontainers</groupId>
-      <artifactId>testcontainers</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>

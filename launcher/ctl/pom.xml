@@ -13,6 +13,10 @@
   <name>pgregent :: ctl</name>
   <description>The command regentctl</description>
 
+  <properties>
+    <module.name>org.pgregent.launcher.ctl</module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
@@ -32,11 +36,11 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
+      <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>ha-core</artifactId>
+      <artifactId>pgregent-ha-core</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
@@ -58,8 +62,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-spi</artifactId>
-      <type>test-jar</type>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -14,15 +14,16 @@
   <description>target/pgregent_VERSION_all.deb: the program's jar, its commands, a unit for systemd, manual pages</description>
 
   <properties>
+    <module.name>org.pgregent.deb</module.name>
     <mdep.analyze.skip>true</mdep.analyze.skip>
     <root>${project.basedir}/../..</root>
   </properties>
 
   <dependencies>
-    <!-- Only for the order: its jar is taken from where the program itself is started from. -->
+    <!-- This only determines the build order; the jar is taken from launcher/target. -->
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pgregent</artifactId>
+      <artifactId>pgregent-launcher</artifactId>
       <version>${project.version}</version>
       <type>pom</type>
       <scope>provided</scope>
@@ -69,7 +70,7 @@
               <executable>java</executable>
               <arguments>
                 <argument>-cp</argument>
-                <argument>${root}/launcher/target/pgregent.jar:${root}/launcher/bundle/target/test-classes</argument>
+                <argument>${root}/launcher/target/pgregent.jar</argument>
                 <argument>org.pgregent.launcher.ManPages</argument>
                 <argument>${project.build.directory}/man</argument>
               </arguments>

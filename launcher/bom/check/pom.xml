@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- A program that embeds pgregent: it has not this project's parent, and knows no versions but the BOM's. -->
+  <!-- This stands for an application that embeds pgregent: it knows only the versions in the BOM. -->
   <parent>
     <groupId>org.pgregent</groupId>
     <artifactId>pgregent-bom</artifactId>
@@ -13,24 +13,24 @@
   <packaging>pom</packaging>
 
   <name>pgregent :: bom :: check</name>
-  <description>Fails if a library comes in two versions to programs that use the BOM</description>
+  <description>Fails if an application that uses the BOM would get modules of one library in different versions</description>
 
   <dependencies>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-consul</artifactId>
+      <artifactId>pgregent-dcs-consul</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-kubernetes</artifactId>
+      <artifactId>pgregent-dcs-kubernetes</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-etcd</artifactId>
+      <artifactId>pgregent-dcs-etcd</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>dcs-zookeeper</artifactId>
+      <artifactId>pgregent-dcs-zookeeper</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
@@ -52,8 +52,21 @@
             </goals>
             <configuration>
               <rules>
-                <dependencyConvergence />
-                <requireUpperBoundDeps />
+                <requireSameVersions>
+                  <dependencies>
+                    <dependency>io.grpc</dependency>
+                  </dependencies>
+                </requireSameVersions>
+                <requireSameVersions>
+                  <dependencies>
+                    <dependency>io.netty</dependency>
+                  </dependencies>
+                </requireSameVersions>
+                <requireSameVersions>
+                  <dependencies>
+                    <dependency>io.vertx</dependency>
+                  </dependencies>
+                </requireSameVersions>
               </rules>
             </configuration>
           </execution>

@@ -12,75 +12,68 @@ import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * The two fifos between agent and guard. Both sides open each for reading and writing, so that opening does not block (Linux
- * promises that, fifo(7)).
- */
+/** The FIFOs between the agent and the guard. Both open them read-write, which does not block on Linux (fifo(7)). */
 final class GuardPipe implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(GuardPipe.class);
 
-    /** Far fewer commands than fill a fifo (64 KiB): a write to it would then wait for a guard that may never read. */
+    /** Keeps the 64 KiB FIFO from filling up with unanswered commands, which would block the agent's writes. */
     private static final int UNANSWERED_LIMIT = 100;
 
-    /** If a question is unanswered for so long, no guard runs. */
+    /** The guard counts as hung if a command stays unanswered for this long. */
     private static final Duration STUCK = Duration.ofSeconds(1);
 
-    private static final Duration GLANCE = Duration.ofMillis(20);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
     private static final String CLOSED = "closed";
 
-    /**
-     * @param agreed false: refused
-     * @param watchdog the state of the device, if the command named one and the guard's version knows watchdogs
-     */
+    /** A reply from the guard process. {@code watchdog} is the hardware watchdog's state, if the guard reports one. */
     record Answer(boolean agreed, Optional<Long> deadlineMillis, Optional<String> watchdog) {}
 
     private final RandomAccessFile commands;
     private final RandomAccessFile answers;
-    private final Object news = new Object();
-    // Numbers of one agent never meet those of the one before: its late answers are still in the fifo.
+    private final Object lock = new Object();
+    // Command numbers start from the clock, so that late replies to the previous agent, still in the FIFO, never match.
     private long number = System.nanoTime() & Long.MAX_VALUE >> 1;
     private int unanswered;
-    private long askedNanos;
+    private long sentNanos;
     private Answer answer;
 
-    GuardPipe(Path folder) throws IOException {
+    GuardPipe(Path directory) throws IOException {
         for (String name : new String[] {"commands", "answers"}) {
-            // Opened for writing, a missing fifo would become a file.
-            if (!Files.exists(folder.resolve(name)) || Files.isRegularFile(folder.resolve(name))) {
-                throw new IOException(folder.resolve(name) + " is no fifo");
+            // Check that the FIFO exists, because opening a missing one for writing would create a regular file.
+            if (!Files.exists(directory.resolve(name)) || Files.isRegularFile(directory.resolve(name))) {
+                throw new IOException(directory.resolve(name) + " is not a FIFO");
             }
         }
-        commands = new RandomAccessFile(folder.resolve("commands").toFile(), "rw");
-        answers = new RandomAccessFile(folder.resolve("answers").toFile(), "rw");
+        commands = new RandomAccessFile(directory.resolve("commands").toFile(), "rw");
+        answers = new RandomAccessFile(directory.resolve("answers").toFile(), "rw");
         Thread reader = new Thread(this::read, "guard-answers");
         reader.setDaemon(true);
         reader.start();
     }
 
-    /** Whether a question waits for its answer for longer than a guard on duty ever takes. */
     boolean isStuck() {
-        synchronized (news) {
-            return unanswered > 0 && System.nanoTime() - askedNanos > STUCK.toNanos();
+        synchronized (lock) {
+            return unanswered > 0 && System.nanoTime() - sentNanos > STUCK.toNanos();
         }
     }
 
-    /** Asks, and waits for the answer to that very question; empty if none came. */
-    Optional<Answer> ask(String verb, String arguments, Deadline deadline, BooleanSupplier isAlive)
+    /** Sends a command and waits for the reply with the same number. Returns empty on timeout or if the guard dies. */
+    Optional<Answer> request(String verb, String arguments, Deadline deadline, BooleanSupplier isAlive)
             throws IOException, InterruptedException {
-        synchronized (news) {
+        synchronized (lock) {
             if (unanswered >= UNANSWERED_LIMIT) {
                 return Optional.empty();
             }
             number++;
             if (unanswered++ == 0) {
-                askedNanos = System.nanoTime();
+                sentNanos = System.nanoTime();
             }
             answer = null;
             commands.write((verb + " " + number + arguments + "\n").getBytes(StandardCharsets.US_ASCII));
             while (answer == null && !deadline.hasPassed() && isAlive.getAsBoolean()) {
-                news.wait(
-                        Math.max(1, Math.min(GLANCE.toMillis(), deadline.left().toMillis())));
+                lock.wait(Math.max(
+                        1, Math.min(POLL_INTERVAL.toMillis(), deadline.left().toMillis())));
             }
             return Optional.ofNullable(answer);
         }
@@ -102,39 +95,39 @@ final class GuardPipe implements AutoCloseable {
                     if (line.equals(CLOSED)) {
                         return;
                     }
-                    hear(line);
+                    handleReply(line);
                 }
             }
         } catch (IOException e) {
-            LOG.warn("the guard's answers cannot be read any more", e);
+            LOG.warn("Cannot read replies from the guard process", e);
         }
     }
 
-    private void hear(String line) {
+    private void handleReply(String line) {
         String[] parts = line.split(" ");
         if (parts.length != 3 && parts.length != 4) {
-            LOG.warn("the guard said something unexpected: '{}'", line);
+            LOG.warn("Ignoring an unexpected reply from the guard process: '{}'", line);
             return;
         }
-        synchronized (news) {
+        synchronized (lock) {
             if (parts[1].equals(Long.toString(number))) {
                 unanswered = 0;
                 answer = new Answer(
                         parts[0].equals("ok"),
                         parts[2].equals("none") ? Optional.empty() : Optional.of(Long.parseLong(parts[2])),
                         parts.length == 4 ? Optional.of(parts[3]) : Optional.empty());
-                news.notifyAll();
+                lock.notifyAll();
             }
         }
     }
 
-    /** A blocked read ends only when there is something to read. */
+    /** Closes the FIFOs. Writes a sentinel line first, because only data can wake the blocked reader thread. */
     @Override
     public void close() {
         try (commands) {
             answers.write((CLOSED + "\n").getBytes(StandardCharsets.US_ASCII));
         } catch (IOException e) {
-            LOG.debug("closing the guard's fifos", e);
+            LOG.debug("Cannot close the FIFOs of the guard process", e);
         }
     }
 }

@@ -14,10 +14,10 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.Settings;
-import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Guard;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.AtomicFiles;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.ProcFs;
@@ -26,10 +26,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The guard as a process in a session of its own: a bash script (resource {@code guard.sh}, whose head tells its side). It
- * outlives this agent on purpose; the next agent of the same state folder takes it over.
+ * Starts and controls the guard, a bash script that kills PostgreSQL when the leader's lease expires (protocol: see
+ * {@code guard.sh}). The guard outlives the agent; the next agent with the same state directory reconnects to it.
  */
-public final class GuardProcess implements Deadman, AutoCloseable {
+public final class GuardProcess implements Guard, AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(GuardProcess.class);
     private static final long NANOS_PER_MILLI = 1_000_000;
@@ -38,13 +38,13 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     /** How long {@link #observe} waits for an answer if it cannot read the guard's state from /proc. */
     private static final Duration PING = Duration.ofSeconds(1);
 
-    /** The arguments of a ping: the guard does not exit by itself while this process lives. */
+    /** This agent's pid and start time. Each ping sends them, so that the guard runs as long as this agent does. */
     private final String agent = ProcFs.stat(ProcessHandle.current().pid())
             .map(self -> " " + self.pid() + " " + self.startTicks())
             .orElseThrow();
 
     private final PgConfig config;
-    private final Path folder;
+    private final Path directory;
     private final Watchdog watchdog;
     private ProcFs.Stat guard;
     private GuardPipe pipe;
@@ -53,39 +53,39 @@ public final class GuardProcess implements Deadman, AutoCloseable {
 
     public GuardProcess(PgConfig config) {
         this.config = config;
-        this.folder = config.folders().stateDir().resolve("guard");
-        this.watchdog = new Watchdog(folder.resolve("watchdog"));
+        this.directory = config.directories().stateDir().resolve("guard");
+        this.watchdog = new Watchdog(directory.resolve("watchdog"));
     }
 
-    /** From any thread; in force from the next {@link #onPass} on. Without this call no hardware watchdog is used. */
+    /** Sets the hardware watchdog configuration (default: off) for the next {@link #onCycle}. Thread-safe. */
     public void use(WatchdogConfig wanted) {
         watchdog.use(wanted);
     }
 
-    /** To be called in each pass, before its action: the watchdog's timeout depends on the cluster's timers. */
-    public synchronized void onPass(Settings settings, boolean mayBeWritable) {
+    /** Adapts the watchdog timeout to ttl and loop_wait. Call it in each HA cycle before acting on PostgreSQL. */
+    public synchronized void onCycle(Settings settings, boolean mayBeWritable) {
         watchdog.plan(settings);
-        if ((!mayBeWritable || settings.paused()) && !observe().isArmed() && (isOnDuty() || isGone())) {
+        if ((!mayBeWritable || settings.paused()) && !observe().isArmed() && (isOperational() || isGone())) {
             watchdog.stopIfLeftRunning();
         }
     }
 
     private boolean isGone() {
         try {
-            return former().isEmpty();
+            return findRunningGuard().isEmpty();
         } catch (IOException e) {
-            LOG.debug("the guard's pid file cannot be read", e);
+            LOG.debug("Cannot read the pid file of the guard process", e);
             return false;
         }
     }
 
-    /** A guard that was stopped (SIGSTOP) lives and guards nothing. */
+    /** Returns the guard's state. A guard that is suspended (SIGSTOP) cannot act, so it is reported as absent. */
     @Override
     public synchronized GuardView observe() {
-        return isOnDuty() ? new GuardView(true, deadlineNanos, watchdog.hasFailed()) : GuardView.ABSENT;
+        return isOperational() ? new GuardView(true, deadlineNanos, watchdog.hasFailed()) : GuardView.ABSENT;
     }
 
-    private boolean isOnDuty() {
+    private boolean isOperational() {
         if (pipe == null || pipe.isStuck()) {
             return false;
         }
@@ -94,8 +94,8 @@ public final class GuardProcess implements Deadman, AutoCloseable {
                     .filter(now -> now.startTicks() == guard.startTicks() && now.isAlive() && !now.isStopped())
                     .isPresent();
         } catch (UncheckedIOException e) {
-            // Reading /proc needs a free file descriptor, and the pipe is open already.
-            LOG.debug("cannot read the state of the guard; sending it a ping", e);
+            // Ping the guard instead: unlike reading /proc, that needs no free file descriptor, as the FIFOs are open.
+            LOG.debug("Cannot read the state of the guard process from /proc; sending it a ping", e);
             return send("ping", agent, Deadline.in(PING)).isPresent();
         }
     }
@@ -105,30 +105,33 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         Deadline deadline = Deadline.in(timeout);
         Optional<Long> last = deadlineNanos;
         try {
-            if (isOnDuty() && ask("ping", agent, deadline).isPresent()) {
+            if (isOperational() && request("ping", agent, deadline).isPresent()) {
                 return true;
             }
             disconnect();
-            Optional<ProcFs.Stat> former = former();
+            Optional<ProcFs.Stat> former = findRunningGuard();
             if (former.isPresent()) {
                 Deadline half = deadline.atMost(deadline.left().dividedBy(2));
                 if (connect(former.get(), half)) {
-                    LOG.info("took over the guard {}, {}", former.get().pid(), describe());
+                    LOG.info(
+                            "Reconnected to the running guard process {}, which is {}",
+                            former.get().pid(),
+                            describe());
                     return true;
                 }
                 LOG.warn(
-                        "the guard {} does not answer: replacing it",
+                        "Guard process {} does not respond; replacing it",
                         former.get().pid());
                 replace(former.get(), deadline);
             }
             boolean there = start(deadline);
             if (there && last.isPresent()) {
-                // This agent may hang before it gives the next one.
+                // Give the new guard its predecessor's kill deadline now, in case the agent hangs before sending one.
                 arm(last.get(), margin, deadline.left());
             }
             return there;
         } catch (IOException e) {
-            LOG.warn("no guard: {}", DataFolder.reason(e));
+            LOG.warn("Cannot start or reach the guard process: {}", DataDirectory.reason(e));
             disconnect();
             return false;
         } catch (InterruptedException e) {
@@ -139,19 +142,19 @@ public final class GuardProcess implements Deadman, AutoCloseable {
 
     private String describe() {
         return deadlineNanos
-                .map(nanos -> "armed for " + nanos / NANOS_PER_MILLI + " ms of uptime")
+                .map(nanos -> "armed with a deadline at " + nanos / NANOS_PER_MILLI + " ms of system uptime")
                 .orElse("not armed");
     }
 
     @Override
     public synchronized boolean arm(long newDeadlineNanos, Duration killMargin, Duration timeout) {
         margin = killMargin;
-        // Both rounded to the safe side.
+        // Round the deadline down and the margin up, so that the guard kills PostgreSQL early rather than late.
         long deadlineMillis = Math.floorDiv(newDeadlineNanos, NANOS_PER_MILLI);
         long marginMillis = (killMargin.toNanos() + NANOS_PER_MILLI - 1) / NANOS_PER_MILLI;
         Deadline deadline = Deadline.in(timeout);
         String device = watchdog.beforeArming();
-        Optional<GuardPipe.Answer> answer = tell(
+        Optional<GuardPipe.Answer> answer = sendIfOperational(
                         "deadline", " " + deadlineMillis + " " + marginMillis + device, deadline)
                 .filter(GuardPipe.Answer::agreed);
         if (answer.isEmpty()) {
@@ -165,7 +168,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     }
 
     private boolean replaceOlderVersion(Deadline deadline) {
-        LOG.info("the guard {} is of a version without the hardware watchdog: replacing it", guard.pid());
+        LOG.info("Replacing guard process {}, because its version does not support the hardware watchdog", guard.pid());
         try {
             replace(guard, deadline);
         } catch (InterruptedException e) {
@@ -177,9 +180,9 @@ public final class GuardProcess implements Deadman, AutoCloseable {
 
     @Override
     public synchronized boolean disarm(Duration timeout) {
-        // Whether the guard heard it or not, from here on the former deadline does not count.
+        // Clear the agent's copy of the guard's kill deadline, even if the guard does not confirm the disarm command.
         deadlineNanos = Optional.empty();
-        boolean disarmed = tell("disarm", "", Deadline.in(timeout))
+        boolean disarmed = sendIfOperational("disarm", "", Deadline.in(timeout))
                 .filter(GuardPipe.Answer::agreed)
                 .isPresent();
         if (disarmed) {
@@ -191,7 +194,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     @Override
     public synchronized void quit(Duration timeout) {
         Deadline deadline = Deadline.in(timeout);
-        if (tell("quit", "", deadline).isPresent()) {
+        if (sendIfOperational("quit", "", deadline).isPresent()) {
             try {
                 while (ProcFs.isAlive(guard) && !deadline.hasPassed()) {
                     deadline.pause(POLL);
@@ -203,15 +206,15 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         disconnect();
     }
 
-    private Optional<GuardPipe.Answer> tell(String verb, String arguments, Deadline deadline) {
-        return isOnDuty() ? send(verb, arguments, deadline) : Optional.empty();
+    private Optional<GuardPipe.Answer> sendIfOperational(String verb, String arguments, Deadline deadline) {
+        return isOperational() ? send(verb, arguments, deadline) : Optional.empty();
     }
 
     private Optional<GuardPipe.Answer> send(String verb, String arguments, Deadline deadline) {
         try {
-            return ask(verb, arguments, deadline);
+            return request(verb, arguments, deadline);
         } catch (IOException e) {
-            LOG.warn("the guard cannot be told: {}", DataFolder.reason(e));
+            LOG.warn("Cannot send the {} command to the guard process: {}", verb, DataDirectory.reason(e));
             return Optional.empty();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -219,25 +222,24 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         }
     }
 
-    private Optional<GuardPipe.Answer> ask(String verb, String arguments, Deadline deadline)
+    private Optional<GuardPipe.Answer> request(String verb, String arguments, Deadline deadline)
             throws IOException, InterruptedException {
         ProcFs.Stat asked = guard;
-        Optional<GuardPipe.Answer> answer = pipe.ask(verb, arguments, deadline, () -> ProcFs.isAlive(asked));
+        Optional<GuardPipe.Answer> answer = pipe.request(verb, arguments, deadline, () -> ProcFs.isAlive(asked));
         answer.ifPresent(said -> deadlineNanos = said.deadlineMillis().map(millis -> millis * NANOS_PER_MILLI));
         return answer;
     }
 
-    /** The living guard that the pid file names, be it an earlier agent's. */
-    private Optional<ProcFs.Stat> former() throws IOException {
-        Path file = folder.resolve("pid");
-        if (guardsAnotherFolder()) {
+    private Optional<ProcFs.Stat> findRunningGuard() throws IOException {
+        Path file = directory.resolve("pid");
+        if (guardsAnotherDirectory()) {
             return Optional.empty();
         }
         String[] parts;
         try {
             parts = Files.readString(file).trim().split(" ");
         } catch (NoSuchFileException noneOrJustStarting) {
-            // A guard that starts removes what the one before it left.
+            // Either there is no guard, or a starting guard has just removed its predecessor's pid file.
             return Optional.empty();
         }
         if (parts.length != 2 || !parts[0].matches("\\d{1,18}")) {
@@ -252,9 +254,9 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         }
     }
 
-    /** Then it is left alone: it does for the other folder what it was told, and leaves when that is done. */
-    private boolean guardsAnotherFolder() throws IOException {
-        Path file = folder.resolve("guarded");
+    /** Whether the guard named in the pid file was started for another data directory. The agent ignores it then. */
+    private boolean guardsAnotherDirectory() throws IOException {
+        Path file = directory.resolve("guarded");
         return Files.exists(file) && !Files.readString(file).equals(guarded());
     }
 
@@ -264,8 +266,8 @@ public final class GuardProcess implements Deadman, AutoCloseable {
 
     private boolean connect(ProcFs.Stat process, Deadline deadline) throws IOException, InterruptedException {
         guard = process;
-        pipe = new GuardPipe(folder);
-        if (ask("ping", agent, deadline).isPresent()) {
+        pipe = new GuardPipe(directory);
+        if (request("ping", agent, deadline).isPresent()) {
             return true;
         }
         disconnect();
@@ -280,55 +282,59 @@ public final class GuardProcess implements Deadman, AutoCloseable {
     }
 
     private boolean start(Deadline deadline) throws IOException, InterruptedException {
-        AtomicFiles.makePrivateFolder(folder);
-        Path script = stage();
-        AtomicFiles.write(folder.resolve("guarded"), guarded(), AtomicFiles.PRIVATE_FILE);
-        File log = folder.resolve("guard.log").toFile();
-        String server = new Programs(config.folders().binDir(), config.folders().binNames()).serverName();
+        AtomicFiles.createPrivateDirectory(directory);
+        Path script = installScript();
+        AtomicFiles.write(directory.resolve("guarded"), guarded(), AtomicFiles.PRIVATE_FILE);
+        File log = directory.resolve("guard.log").toFile();
+        String server =
+                new Programs(config.directories().binDir(), config.directories().binNames()).serverName();
         ProcessBuilder builder = new ProcessBuilder(List.of(
                         "setsid",
                         "bash",
                         script.toString(),
-                        folder.toString(),
+                        directory.toString(),
                         config.dataDir().toString(),
                         server))
                 .redirectInput(new File("/dev/null"))
                 .redirectErrorStream(true)
                 .redirectOutput(log);
-        // Nothing of the agent's environment is its business; BASH_ENV for one would be run.
+        // The guard inherits only PATH. Other variables could interfere: bash would execute BASH_ENV, for example.
         builder.environment().keySet().retainAll(Set.of("PATH"));
         Process process = builder.start();
         while (!isReady(process.pid())) {
             if (!process.isAlive() || deadline.hasPassed()) {
                 process.destroyForcibly();
-                LOG.warn("the guard did not start; see {}", log);
+                LOG.warn("The guard process did not start; see {}", log);
                 return false;
             }
             deadline.pause(POLL);
         }
-        boolean answers =
-                connect(former().orElseThrow(() -> new IOException("the guard ended at once; see " + log)), deadline);
+        boolean answers = connect(
+                findRunningGuard()
+                        .orElseThrow(
+                                () -> new IOException("the guard process exited right after its start; see " + log)),
+                deadline);
         if (answers) {
-            LOG.info("guard {} started", process.pid());
+            LOG.info("Started guard process {}", process.pid());
         }
         return answers;
     }
 
     private boolean isReady(long pid) throws IOException {
-        return former().filter(stat -> stat.pid() == pid).isPresent();
+        return findRunningGuard().filter(stat -> stat.pid() == pid).isPresent();
     }
 
-    /** A running bash reads its script as it goes, so a former guard's copy is never written over. */
-    private Path stage() throws IOException {
-        Path script = folder.resolve("guard.sh");
-        Path draft = folder.resolve("guard.sh.new");
+    /** Installs guard.sh by a rename. Overwriting it would break a running guard, as bash reads it incrementally. */
+    private Path installScript() throws IOException {
+        Path script = directory.resolve("guard.sh");
+        Path draft = directory.resolve("guard.sh.new");
         try (InputStream resource = GuardProcess.class.getResourceAsStream("guard.sh")) {
             if (resource == null) {
-                throw new IOException("this program's archive lacks guard.sh");
+                throw new IOException("guard.sh is missing from the pgregent jar");
             }
             Files.copy(resource, draft, StandardCopyOption.REPLACE_EXISTING);
         }
-        Files.setPosixFilePermissions(draft, AtomicFiles.PRIVATE_FOLDER);
+        Files.setPosixFilePermissions(draft, AtomicFiles.PRIVATE_DIRECTORY);
         return Files.move(draft, script, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
     }
 
@@ -342,7 +348,7 @@ public final class GuardProcess implements Deadman, AutoCloseable {
         deadlineNanos = Optional.empty();
     }
 
-    /** Lets go of the guard; it goes on, with the deadline it has. */
+    /** Disconnects from the guard process, which keeps running and still kills PostgreSQL at its current deadline. */
     @Override
     public synchronized void close() {
         disconnect();

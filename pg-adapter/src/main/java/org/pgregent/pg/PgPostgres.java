@@ -26,15 +26,15 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.copy.BaseBackup;
+import org.pgregent.pg.copy.BootstrapServer;
+import org.pgregent.pg.copy.ClusterBootstrap;
 import org.pgregent.pg.copy.CrashRecovery;
 import org.pgregent.pg.copy.Initdb;
-import org.pgregent.pg.copy.NewCluster;
 import org.pgregent.pg.copy.PgRewind;
-import org.pgregent.pg.copy.PrivateServer;
 import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.Users;
+import org.pgregent.pg.observe.ClusterIdentityFile;
 import org.pgregent.pg.observe.HistoryArchiver;
-import org.pgregent.pg.observe.NotedCluster;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.observe.ReplayedTimeline;
@@ -46,15 +46,15 @@ import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.observe.WalSenders;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Mark;
+import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The PostgreSQL of one data folder on this machine. Run it as the user who owns the folder; PostgreSQL refuses root. */
+/** Manages the PostgreSQL server of one data directory. Must run as the directory's owner, which cannot be root. */
 public final class PgPostgres implements Postgres, AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgPostgres.class);
@@ -62,7 +62,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final PgConfig config;
     private final Programs programs;
     private final Connections connections;
-    private final DataFolder folder;
+    private final DataDirectory dataDirectory;
     private final PgProcess process;
     private final ControlData controlData;
     private final PgConfigFiles files;
@@ -70,7 +70,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final LocalSql sql;
     private final Observer observer;
     private final PgServer server;
-    private final NewCluster newCluster;
+    private final ClusterBootstrap newCluster;
     private final ReplicaCreation replicas;
     private final PgRewind rewind;
     private final CrashRecovery crashRecovery;
@@ -80,26 +80,29 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
-    private final NotedCluster noted;
+    private final ClusterIdentityFile noted;
     private final WalSenders senders;
     private final StallWatcher stalls;
-    private final Mark freshCopy;
+    private final MarkerFile catchUpPending;
 
-    /** @throws PostgresException if the state folder cannot be made */
     public PgPostgres(PgConfig config) throws PostgresException {
         this.config = config;
         try {
-            AtomicFiles.makePrivateFolder(config.folders().stateDir());
+            AtomicFiles.createPrivateDirectory(config.directories().stateDir());
         } catch (IOException e) {
             throw new PostgresException(
-                    "cannot make the state folder " + config.folders().stateDir() + ": " + DataFolder.reason(e), e);
+                    "cannot create the state directory " + config.directories().stateDir() + ": "
+                            + DataDirectory.reason(e),
+                    e);
         }
-        this.programs = new Programs(config.folders().binDir(), config.folders().binNames());
-        PgPass passwords = new PgPass(config.folders(), config.authentication());
+        this.programs =
+                new Programs(config.directories().binDir(), config.directories().binNames());
+        PgPass passwords = new PgPass(config.directories(), config.authentication());
         this.connections = new Connections(config, passwords);
-        this.folder = new DataFolder(config.dataDir(), config.folders().stateDir());
+        this.dataDirectory =
+                new DataDirectory(config.dataDir(), config.directories().stateDir());
         this.process =
-                new PgProcess(programs, config.dataDir(), config.folders().stateDir());
+                new PgProcess(programs, config.dataDir(), config.directories().stateDir());
         this.controlData = new ControlData(programs, config.dataDir());
         this.probe = new PgProbe(connections);
         this.sql = new LocalSql(
@@ -108,26 +111,29 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 () -> Files.exists(config.dataDir().resolve("standby.signal")));
         ConfigChanges changes = new ConfigChanges(sql);
         this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()), changes);
-        this.newCluster = new NewCluster(
+        this.newCluster = new ClusterBootstrap(
                 config,
-                folder,
+                dataDirectory,
                 new Initdb(config, programs, passwords),
                 new Users(config, programs, sql, passwords, files.conf()),
                 files,
                 passwords,
-                new PrivateServer(config, process, probe, files, passwords, connections));
+                new BootstrapServer(config, process, probe, files, passwords, connections));
         this.replicas = new ReplicaCreation(
-                config, folder, new BaseBackup(config, programs, folder, passwords, connections), passwords);
-        this.rewind = new PgRewind(config, folder, programs, files, passwords, connections);
-        this.crashRecovery =
-                new CrashRecovery(programs, config.dataDir(), config.folders().stateDir(), files, controlData);
+                config,
+                dataDirectory,
+                new BaseBackup(config, programs, dataDirectory, passwords, connections),
+                passwords);
+        this.rewind = new PgRewind(config, dataDirectory, programs, files, passwords, connections);
+        this.crashRecovery = new CrashRecovery(
+                programs, config.dataDir(), config.directories().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
-        this.noted = new NotedCluster(config.folders().stateDir(), Path.of("/etc/machine-id"));
+        this.noted = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
         SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
                 config,
-                folder,
+                dataDirectory,
                 process,
                 controlData,
                 files,
@@ -139,7 +145,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(
                 config.dataDir(),
-                new Mark(config.folders().stateDir().resolve("promoting"), config.dataDir()),
+                new MarkerFile(config.directories().stateDir().resolve("promoting"), config.dataDir()),
                 process,
                 controlData,
                 files,
@@ -159,15 +165,15 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new ClientGate(files, passwords));
         this.senders = new WalSenders(sql);
         this.stalls = new StallWatcher(() -> observer.replicationOfPrimary(server.applied()));
-        this.freshCopy = new Mark(config.folders().stateDir().resolve("fresh-copy"));
+        this.catchUpPending = new MarkerFile(config.directories().stateDir().resolve("fresh-copy"));
     }
 
     @Override
     public PostgresView observe(Duration timeout) {
-        process.log().keepSmall();
-        PostgresView view = observer.observe(server.applied(), freshCopy, Deadline.in(timeout));
+        process.log().truncateIfLarge();
+        PostgresView view = observer.observe(server.applied(), catchUpPending, Deadline.in(timeout));
         if (view.isPrimary()) {
-            view.postmasterId().ifPresent(promotion::isOver);
+            view.postmasterId().ifPresent(promotion::markCompleted);
         }
         if (view.isPrimary() && !view.sync().names().isEmpty()) {
             stalls.watch();
@@ -176,44 +182,41 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     /**
-     * Takes over parameters, rules, recovery settings, users, where the server is to listen, how it is reached and where its
-     * programs are; what else is in it must be as it was. The view has no fingerprint of the configuration then, until it has been
-     * applied again.
+     * Applies a reloaded local configuration: parameters, pg_hba, pg_ident, recovery settings, users, addresses and
+     * bin_dir. The caller must ensure that all other settings in {@code changed} keep their current values.
      */
     public void reconfigure(PgConfig changed) {
-        programs.lookIn(changed.folders().binDir());
+        programs.setBinDir(changed.directories().binDir());
         boolean otherWay = connections.reconfigure(changed);
         if (files.reconfigure(changed) || otherWay) {
-            probe.wayChanged();
+            probe.settingsChanged();
         }
         server.markReconfigured();
     }
 
-    /** Whether the server listens where it is to; if not, it does after its next start. */
-    public boolean listensWhereWanted() {
-        return connections.isWhereWanted();
+    public boolean listensOnConfiguredAddress() {
+        return connections.listensAsConfigured();
     }
 
     /**
-     * Completes what a former agent left: ends programs that still fill or rewind the data folder, and archives history files. To be called once, by the only
-     * agent of this folder, before its first pass.
+     * Kills the clone and rewind programs that the previous agent process left running, and starts archiving timeline
+     * history files. Call this once, before the first HA cycle, and only when no other agent uses this data directory.
      */
-    public void beginAfterFormer() throws PostgresException, InterruptedException {
-        folder.programs().end();
-        // A backend that is busy or stuck does not notice that its postmaster died together with the former agent.
+    public void cleanUpAfterPreviousAgent() throws PostgresException, InterruptedException {
+        dataDirectory.orphanProcesses().killAll();
+        // Kill backends whose postmaster died with the previous agent: busy or stuck ones do not exit by themselves.
         process.killOrphans();
-        folder.correctMode();
+        dataDirectory.correctMode();
         archiver.start();
     }
 
-    /** What the configuration has run beside this server. */
     public Scripts scripts() {
         return scripts;
     }
 
-    /** Why a running server does not let us in, if that is on account of user, password or pg_hba.conf. Asked at the start. */
-    public Optional<String> refusal(Duration timeout) throws PostgresException {
-        return observer.refusal(Deadline.in(timeout));
+    /** Returns PostgreSQL's error if it rejects the agent's login (user name, password or pg_hba.conf); else empty. */
+    public Optional<String> authenticationError(Duration timeout) throws PostgresException {
+        return observer.authenticationError(Deadline.in(timeout));
     }
 
     @Override
@@ -228,51 +231,52 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public void initialize(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
-        process.requireStopped("making a new data folder");
-        newCluster.make(settings, Deadline.in(timeout));
+        process.requireStopped("initializing a new data directory");
+        newCluster.bootstrap(settings, Deadline.in(timeout));
     }
 
     @Override
     public boolean initializesByCommand() {
-        return newCluster.isMadeByCommand();
+        return newCluster.usesCustomBootstrap();
     }
 
     @Override
-    public Optional<String> notedCluster() {
+    public Optional<String> recordedCluster() {
         return noted.get();
     }
 
     @Override
     public boolean isCopied() {
-        return noted.isCopied() || NotedCluster.isBaseBackup(config.dataDir());
+        return noted.isCopied() || ClusterIdentityFile.isBaseBackup(config.dataDir());
     }
 
     @Override
-    public void noteCluster(String cluster) throws PostgresException {
+    public void recordCluster(String cluster) throws PostgresException {
         noted.write(cluster);
     }
 
     @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
         sql.checkpoint(Deadline.in(timeout));
-        // With the former checkpoint in the next view, the agent would order another one.
-        controlData.forget();
+        // Clear the cached pg_control data, or the agent would miss this checkpoint and request another one.
+        controlData.clearCache();
     }
 
     @Override
     public void startPrimary(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
+        dataDirectory.requirePresent();
         server.start(settings, PgConfigFiles.RunAs.PRIMARY, Deadline.in(timeout));
     }
 
     @Override
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
+        dataDirectory.requirePresent();
         if (settings.synchronous().isPresent() && Files.exists(config.dataDir().resolve("backup_label"))) {
-            // Also after pg_rewind, and if a person has restored a backup.
-            freshCopy.set(true);
+            // Record that this standby must catch up before it may vote in a leader election, because it may lack
+            // commits that it once confirmed. backup_label exists after a clone, pg_rewind or a manual restore.
+            catchUpPending.set(true);
         }
         server.start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
     }
@@ -280,9 +284,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void follow(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
+        dataDirectory.requirePresent();
         if (!files.isStandby()) {
-            throw new PostgresException("cannot follow another node: this one does not run as a standby");
+            throw new PostgresException("cannot follow another node: the local PostgreSQL is not a standby");
         }
         server.follow(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
     }
@@ -290,7 +294,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void applyConfiguration(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
+        dataDirectory.requirePresent();
         server.applyConfiguration(settings, Deadline.in(timeout));
     }
 
@@ -307,48 +311,52 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public boolean wasAskedToPromote() {
-        return promotion.wasAsked();
+    public boolean isPromotionRequested() {
+        return promotion.wasRequested();
     }
 
     @Override
     public void cloneFrom(PostgresSettings settings, Optional<Upstream> source, Duration timeout)
             throws PostgresException, InterruptedException {
-        process.requireStopped("cloning into it");
+        process.requireStopped("cloning into the data directory");
         Deadline deadline = Deadline.in(timeout);
         files.beforeConnecting(settings);
-        if (folder.state() == DataDir.INTERRUPTED) {
-            // It may be a restored backup, and the only copy: it goes only if the source has the same cluster.
-            timelineCheck.requireAnswerOf(
-                    source.orElseThrow(() -> new PostgresException(folder.interrupted())), Optional.empty(), deadline);
+        if (dataDirectory.state() == DataDir.INTERRUPTED) {
+            // What looks like an interrupted clone may be a restored backup and the only copy of the data. Overwrite it
+            // only if the clone source has the same system identifier.
+            timelineCheck.requireSameCluster(
+                    source.orElseThrow(() -> new PostgresException(dataDirectory.interruptedCloneMessage())),
+                    Optional.empty(),
+                    deadline);
         }
-        freshCopy.set(settings.synchronous().isPresent());
+        catchUpPending.set(settings.synchronous().isPresent());
         replicas.run(settings, source, deadline);
         files.makeStandby();
-        folder.finished();
-        // Should the rest fail, the copy is there all the same, and each start writes the files anew.
-        files.copies().restoreMissing();
+        dataDirectory.markComplete();
+        // The clone is already marked complete: if the next two steps fail, the server's start repeats them.
+        files.backups().restoreMissing();
         files.write(settings, PgConfigFiles.RunAs.standbyOf(source), deadline);
     }
 
     @Override
-    public void requireAnswerOf(PostgresSettings settings, Upstream other, Duration timeout)
+    public void requireReachable(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException {
         files.beforeConnecting(settings);
-        timelineCheck.requireAnswerOf(other, noted.systemId(), Deadline.in(timeout));
+        timelineCheck.requireSameCluster(other, noted.systemId(), Deadline.in(timeout));
     }
 
     @Override
     public Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
+        dataDirectory.requirePresent();
         files.beforeConnecting(settings);
-        if (folder.isHalfRewound() && process.postmaster().isEmpty()) {
+        if (dataDirectory.isHalfRewound() && process.postmaster().isEmpty()) {
             return Divergence.DIVERGED;
         }
         Deadline deadline = Deadline.in(timeout);
         if (crashRecovery.isBaseBackup() && controlData.read(deadline).wasPrimary()) {
-            // Its pg_control is the source's. It is compared while it runs.
+            // A base backup that was never started still has the primary's pg_control, which cannot be compared with
+            // the leader's timeline. Report no divergence until the backup has been started.
             return Divergence.NONE;
         }
         boolean open =
@@ -359,65 +367,74 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void rewindFrom(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException {
-        folder.requirePresent();
-        process.requireStopped("rewinding it");
+        dataDirectory.requirePresent();
+        process.requireStopped("running pg_rewind");
         Deadline deadline = Deadline.in(timeout);
-        if (!folder.isHalfRewound()) {
-            // pg_rewind recovers a crashed folder itself only from version 13 on, and never that of a standby.
+        if (!dataDirectory.isHalfRewound()) {
+            // Run crash recovery first: pg_rewind does so itself only in version 13 and later, and never for a standby.
             recoverCrashWithAnyConfiguration(settings, deadline);
             rewind.archive(deadline);
         }
         rewind.toStandbyOf(settings, leader, deadline);
     }
 
-    /** The files may have a value that prevents a start, such as a missing library, and that may have been corrected since. */
+    /**
+     * Runs crash recovery. If it fails, retries with the latest settings, then with the last working configuration,
+     * because a bad value in postgresql.conf, such as a missing library, may be what prevents the start.
+     */
     private void recoverCrashWithAnyConfiguration(PostgresSettings settings, Deadline deadline)
             throws PostgresException, InterruptedException {
-        try {
-            recoverCrash(deadline.left());
-        } catch (PostgresException e) {
-            boolean corrected = files.prepare(settings, files.role(), deadline);
-            if (files.takeBack(settings, files.role()).isEmpty() && !corrected) {
-                throw e;
+        for (int attempt = 1; ; attempt++) {
+            try {
+                recoverCrash(deadline.left());
+                return;
+            } catch (PostgresException e) {
+                boolean corrected = attempt == 1 && files.prepare(settings, files.role(), deadline);
+                if (!corrected
+                        && (attempt > 2
+                                || files.restorePrevious(settings, files.role()).isEmpty())) {
+                    throw e;
+                }
+                LOG.warn(
+                        "Crash recovery failed; retrying with the new or the last working configuration: {}",
+                        e.getMessage());
             }
-            LOG.warn("Repeating crash recovery with another configuration, because {}", e.getMessage());
-            recoverCrash(deadline.left());
         }
     }
 
     @Override
-    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
+    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout)
+            throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(timeout);
         if (crashRecovery.isBaseBackup()
                 || !wal.sufficesForHotStandby(controlData.listing(deadline, Duration.ZERO), deadline)) {
             recoverCrashWithAnyConfiguration(settings, deadline);
- crashRecovery.noteCheckpoint(deadline);
+            crashRecovery.recordCheckpoint(deadline);
         }
     }
 
-    /** Recovers a stopped, crashed data directory in single-user mode, which ends with a shutdown checkpoint. */
     public void recoverCrash(Duration timeout) throws PostgresException, InterruptedException {
-        folder.requirePresent();
-        process.requireStopped("recovering it");
+        dataDirectory.requirePresent();
+        process.requireStopped("running crash recovery");
         Deadline deadline = Deadline.in(timeout);
-        process.clearTheWay(deadline);
+        process.cleanUpDeadPostmaster(deadline);
         boolean own = crashRecovery.endsWithOwnCheckpoint(deadline);
         crashRecovery.run(deadline);
         if (own) {
-            crashRecovery.noteCheckpoint(deadline);
+            crashRecovery.recordCheckpoint(deadline);
         }
     }
 
     @Override
     public void setAside() throws PostgresException, InterruptedException {
-        process.requireStopped("setting it aside");
-        folder.setAside();
+        process.requireStopped("renaming the data directory");
+        dataDirectory.setAside();
     }
 
     @Override
     public void removeData() throws PostgresException, InterruptedException {
-        process.requireStopped("deleting it");
-        folder.remove();
+        process.requireStopped("deleting the data directory");
+        dataDirectory.remove();
     }
 
     @Override
@@ -430,9 +447,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public void leaveDataToCopy() throws PostgresException, InterruptedException {
-        process.requireStopped("copying into it");
-        folder.beginRefilling();
+    public void keepDataForClone() throws PostgresException, InterruptedException {
+        process.requireStopped("reinitializing the data directory");
+        dataDirectory.beginRefilling();
     }
 
     @Override
@@ -443,7 +460,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
             throws PostgresException, InterruptedException {
-        senders.awaitNames(names, wereEmpty, Deadline.in(timeout));
+        senders.awaitStandbyNames(names, wereEmpty, Deadline.in(timeout));
     }
 
     @Override
@@ -452,16 +469,16 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public void endSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException {
-        senders.end(pids, Deadline.in(timeout));
+    public void terminateSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException {
+        senders.terminate(pids, Deadline.in(timeout));
     }
 
     @Override
-    public void noteCaughtUp() throws PostgresException {
-        freshCopy.set(false);
+    public void markCaughtUp() throws PostgresException {
+        catchUpPending.set(false);
     }
 
-    /** Ends this object's threads and connections. The server goes on. */
+    /** Stops this object's threads and closes its connections. PostgreSQL keeps running. */
     @Override
     public void close() {
         archiver.close();

@@ -17,18 +17,18 @@ import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Mark;
+import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Promotes the server as pg_ctl does, with a file and a signal, which needs no login. pg_ctl itself would signal whichever postmaster
- * runs when it gets to that. A marker file names the postmaster that was signalled, because PostgreSQL does not report a pending
- * promotion, and the agent that requested it may have died since.
+ * Promotes the server with a file and a signal, which needs no connection. pg_ctl is not used, because it would signal
+ * whichever postmaster runs by then. A marker file names the signalled postmaster, because PostgreSQL does not report a
+ * pending promotion, and the agent that requested it may have died since.
  */
 final class PgPromotion {
 
@@ -36,10 +36,9 @@ final class PgPromotion {
     private static final Duration POLL = Duration.ofMillis(5);
     private static final Duration REPORT = Duration.ofSeconds(10);
 
-    /** A promotion that nothing holds up has usually ended by then. */
-    private static final Duration USUAL = Duration.ofSeconds(2);
+    private static final Duration USUAL_DURATION = Duration.ofSeconds(2);
 
-    /** PostgreSQL does not report which session is in the way, so this terminates all that are in a transaction. */
+    /** If replay waits on a recovery conflict, terminates all transactions: PostgreSQL does not say which causes it. */
     private static final String END_CONFLICTS = """
             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_get_activity(NULL)
              WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()
@@ -48,19 +47,19 @@ final class PgPromotion {
             """;
 
     private final Path signalFile;
-    private final Mark marker;
+    private final MarkerFile marker;
     private final PgProcess process;
     private final ControlData controlData;
     private final PgConfigFiles files;
     private final SkippedTimelines skipped;
     private final LocalSql sql;
 
-    /** The same fact as in the marker file, in case that cannot be read. */
+    /** The id of the postmaster that was signalled. Duplicates the marker file, in case that is unreadable. */
     private volatile String signalled = "";
 
     PgPromotion(
             Path dataDir,
-            Mark marker,
+            MarkerFile marker,
             PgProcess process,
             ControlData controlData,
             PgConfigFiles files,
@@ -76,16 +75,13 @@ final class PgPromotion {
     }
 
     /**
-     * Returns when the server has left recovery. It first replays all WAL that it has, which may take hours.
-     *
-     * @param next the timeline to begin, or a later one
-     * @param standstill for how long replay may make no progress
-     * @param replayed the replay position, if the server reports it
+     * Promotes the server to timeline {@code next} or higher, and waits until it has replayed all available WAL, which
+     * may take hours. Fails if replay makes no progress for {@code standstill}.
      */
     void run(Timeline next, Duration standstill, Supplier<Optional<Lsn>> replayed)
             throws PostgresException, InterruptedException {
         ProcFs.Stat postmaster = process.postmaster()
-                .orElseThrow(() -> new PostgresException("cannot promote: PostgreSQL does not run"));
+                .orElseThrow(() -> new PostgresException("cannot promote: PostgreSQL is not running"));
         Deadline end = Deadline.in(standstill);
         Control control = controlData.read(end);
         if (isPromoted(control)) {
@@ -97,27 +93,30 @@ final class PgPromotion {
                         .boxed()
                         .toList()),
                 end);
-        // The position is compared at least twice within the time limit.
+        // Choose the polling interval so that replay progress is checked at least twice before the timeout expires.
         Duration interval = standstill.dividedBy(3).compareTo(REPORT) < 0 ? standstill.dividedBy(3) : REPORT;
         String place = "";
         while (!awaitPromotion(
-                postmaster, Deadline.in(interval).atMost(place.isEmpty() ? USUAL : interval), standstill)) {
-            endConflicts(Deadline.in(interval));
-            String now = place(replayed.get(), controlData.read(Deadline.in(standstill)));
+                postmaster, Deadline.in(interval).atMost(place.isEmpty() ? USUAL_DURATION : interval), standstill)) {
+            terminateConflictingSessions(Deadline.in(interval));
+            String now = describeProgress(replayed.get(), controlData.read(Deadline.in(standstill)));
             if (!now.equals(place)) {
                 end = Deadline.in(standstill);
             } else if (end.hasPassed()) {
-                throw new PostgresException("promoting: replay has stood still at " + place + " for "
-                        + standstill.toSeconds() + " s, as long as primary_start_timeout allows");
+                throw new PostgresException("promotion timed out: WAL replay has been stuck at " + place + " for "
+                        + standstill.toSeconds() + " s (primary_start_timeout)");
             }
             place = now;
-            LOG.info("still promoting: replayed up to {}", place);
+            LOG.info("Promotion is still in progress; WAL is replayed up to {}", place);
         }
         LOG.info("PostgreSQL has been promoted");
     }
 
-    /** Replay waits for conflicting queries during a promotion too: for max_standby_streaming_delay, which may be unlimited. */
-    private void endConflicts(Deadline deadline) throws InterruptedException {
+    /**
+     * Terminates sessions that block WAL replay. Even during a promotion, replay waits for conflicting queries for
+     * max_standby_streaming_delay, which may be unlimited.
+     */
+    private void terminateConflictingSessions(Deadline deadline) throws InterruptedException {
         try {
             String count = sql.run(
                     "checking for recovery conflicts", deadline, statement -> LocalSql.text(statement, END_CONFLICTS));
@@ -125,20 +124,20 @@ final class PgPromotion {
                 LOG.warn("Terminated {} sessions, because a recovery conflict held up the promotion", count);
             }
         } catch (PostgresException e) {
-            LOG.info("The promotion goes on after an error in {}", e.getMessage());
+            LOG.info("Cannot check for sessions that block the promotion; it continues: {}", e.getMessage());
         }
     }
 
-    /** @param taken the timeline numbers that other nodes have taken */
+    /** Signals the postmaster to promote, skipping the timelines that other nodes have already {@code taken}. */
     private void signal(ProcFs.Stat postmaster, SortedSet<Long> taken, Deadline deadline)
             throws PostgresException, InterruptedException {
-        boolean pending = wasAsked();
+        boolean pending = wasRequested();
         marker.write(postmaster.id());
         try {
             skipped.skip(taken);
             writeSignalFile();
         } catch (PostgresException e) {
-            // Without the file PostgreSQL stays a standby, and can go on running.
+            // Without the promote file PostgreSQL stays a standby, so undo the preparations.
             if (!pending && Files.notExists(signalFile)) {
                 skipped.dropUnused();
                 marker.set(false);
@@ -153,15 +152,15 @@ final class PgPromotion {
         try {
             Files.write(signalFile, new byte[0]);
         } catch (IOException e) {
-            throw new PostgresException("cannot create " + signalFile + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot create " + signalFile + ": " + DataDirectory.reason(e), e);
         }
     }
 
-    private boolean awaitPromotion(ProcFs.Stat postmaster, Deadline until, Duration patience)
+    private boolean awaitPromotion(ProcFs.Stat postmaster, Deadline until, Duration timeout)
             throws PostgresException, InterruptedException {
         while (ProcFs.isAlive(postmaster)) {
-            // PostgreSQL removes standby.signal shortly before it is done. Until then pg_controldata need not run.
-            if (!files.isStandby() && isPromoted(controlData.read(Deadline.in(patience)))) {
+            // Run pg_controldata only once standby.signal is gone: until then, the promotion cannot have finished.
+            if (!files.isStandby() && isPromoted(controlData.read(Deadline.in(timeout)))) {
                 return true;
             } else if (until.hasPassed()) {
                 return false;
@@ -169,28 +168,31 @@ final class PgPromotion {
             until.pause(POLL);
         }
         throw new PostgresException(
-                "PostgreSQL ended while it was being promoted: " + process.log().lastWords());
+                "PostgreSQL exited during the promotion: " + process.log().tail());
     }
 
     private static boolean isPromoted(Control control) {
         return control.state().equals("in production");
     }
 
-    /** The timeline changes when all WAL is replayed; the work that is left then has no position. */
-    private static String place(Optional<Lsn> replayed, Control control) {
+    /** Returns the replay LSN and the timeline, so that a timeline switch at the same LSN counts as progress. */
+    private static String describeProgress(Optional<Lsn> replayed, Control control) {
         return replayed.or(control::minRecoveryEnd).orElse(Lsn.ZERO) + " on timeline "
                 + control.minRecoveryTimeline().orElse(control.timeline());
     }
 
-    /** Whether the running server was signalled, perhaps by an earlier process of this agent. */
-    boolean wasAsked() {
+    /** Whether this agent, or one before a restart, has signalled the running postmaster to promote. */
+    boolean wasRequested() {
         return process.postmaster()
                 .map(server -> signalled.equals(server.id()) || marker.has(server.id()))
                 .orElse(false);
     }
 
-    /** This postmaster was seen as a primary. Even if it does not answer the next agent, its promotion is no longer pending. */
-    void isOver(String postmaster) {
+    /**
+     * Deletes the record of a pending promotion once that postmaster has been seen running as primary. Otherwise a
+     * restarted agent would consider the promotion still pending whenever the server does not respond.
+     */
+    void markCompleted(String postmaster) {
         if (signalled.equals(postmaster)) {
             signalled = "";
         }
@@ -199,7 +201,7 @@ final class PgPromotion {
                 marker.set(false);
             }
         } catch (PostgresException e) {
-            LOG.warn("{}; the promotion counts as pending whenever PostgreSQL does not answer", e.getMessage());
+            LOG.warn("Cannot delete the marker file of the completed promotion; will retry: {}", e.getMessage());
         }
     }
 }

@@ -19,16 +19,14 @@ import org.pgregent.pg.process.UserCommand;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs what the section {@code postgresql} names under {@code callbacks}, {@code pre_promote} and {@code before_stop}. */
+/** Runs the scripts configured in {@code postgresql.callbacks}, {@code pre_promote} and {@code before_stop}. */
 public final class PgScripts implements Scripts, AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgScripts.class);
 
-    /** before_stop may not hold up a stop for ever. */
-    private static final Duration BEFORE_STOP_MOST = Duration.ofMinutes(10);
+    private static final Duration BEFORE_STOP_TIMEOUT = Duration.ofMinutes(10);
 
-    /** How long the end of the agent waits for a last callback to be started; it may then run on its own. */
-    private static final Duration LAST_START = Duration.ofSeconds(5);
+    private static final Duration LAST_CALLBACK_TIMEOUT = Duration.ofSeconds(5);
 
     private final String scope;
     private Optional<CallbackRun> change = Optional.empty();
@@ -39,13 +37,13 @@ public final class PgScripts implements Scripts, AutoCloseable {
     }
 
     @Override
-    public synchronized void tell(PostgresSettings settings, Callback callback) {
+    public synchronized void runCallback(PostgresSettings settings, Callback callback) {
         Optional<String> command = callback(settings, callback.event());
         if (command.isEmpty()) {
             return;
         }
         boolean reloads = callback.event() == Event.ON_RELOAD;
-        List<String> arguments = List.of(callback.event().key(), callback.role().word(), scope);
+        List<String> arguments = List.of(callback.event().key(), callback.role().patroniName(), scope);
         CallbackRun run = new CallbackRun(command.get(), arguments, reloads ? reload : change);
         if (reloads) {
             reload = Optional.of(run);
@@ -56,20 +54,21 @@ public final class PgScripts implements Scripts, AutoCloseable {
     }
 
     @Override
-    public void askToPromote(PostgresSettings settings, Duration timeout)
+    public void runPrePromote(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
         Optional<String> command = settings.command("pre_promote");
         if (command.isEmpty()) {
             return;
         }
-        LOG.info("asking pre_promote whether this node may be promoted");
+        LOG.info("Running the pre_promote script");
         Deadline deadline = Deadline.in(timeout);
         OptionalInt code = UserCommand.start(command.get(), List.of(), Map.of()).await(deadline::hasPassed);
         if (code.isEmpty()) {
-            throw new PostgresException("pre_promote did not end within " + timeout.toSeconds() + " s and was killed");
+            throw new PostgresException(
+                    "pre_promote did not finish within " + timeout.toSeconds() + " s and was killed");
         }
         if (code.getAsInt() != 0) {
-            throw new PostgresException("pre_promote ended with exit code " + code.getAsInt());
+            throw new PostgresException("pre_promote exited with code " + code.getAsInt());
         }
     }
 
@@ -79,15 +78,17 @@ public final class PgScripts implements Scripts, AutoCloseable {
         if (command.isEmpty() || hurry.getAsBoolean()) {
             return;
         }
-        Deadline most = Deadline.in(BEFORE_STOP_MOST);
+        Deadline most = Deadline.in(BEFORE_STOP_TIMEOUT);
         try {
             OptionalInt code = UserCommand.start(command.get(), List.of(), Map.of())
                     .await(() -> hurry.getAsBoolean() || most.hasPassed());
             LOG.info(
-                    "before_stop {}",
-                    code.isPresent() ? "ended with exit code " + code.getAsInt() : "was killed: there is no more time");
+                    "The before_stop script {}",
+                    code.isPresent()
+                            ? "exited with code " + code.getAsInt()
+                            : "was killed, because the shutdown cannot wait any longer");
         } catch (PostgresException e) {
-            LOG.warn("before_stop: {}", e.getMessage());
+            LOG.warn("Cannot run the before_stop script: {}", e.getMessage());
         }
     }
 
@@ -99,7 +100,7 @@ public final class PgScripts implements Scripts, AutoCloseable {
                 : Optional.empty();
     }
 
-    /** Returns when the last callback told was started. It is left to itself, like the server. */
+    /** Waits until the most recent callback has started. The callback keeps running after the agent exits. */
     @Override
     public void close() {
         Optional<CallbackRun> last;
@@ -109,7 +110,7 @@ public final class PgScripts implements Scripts, AutoCloseable {
         last.ifPresent(CallbackRun::awaitStart);
     }
 
-    /** One callback, on a thread of its own: ending the one before may take a while. */
+    /** Runs one callback on its own thread, because killing the previous callback first may take a while. */
     private static final class CallbackRun extends Thread {
 
         private final String command;
@@ -138,15 +139,15 @@ public final class PgScripts implements Scripts, AutoCloseable {
                     ended(mine.get().await());
                 }
             } catch (PostgresException e) {
-                LOG.warn("callback {}: {}", arguments.get(0), e.getMessage());
+                LOG.warn("Cannot run callback {}: {}", arguments.get(0), e.getMessage());
             } catch (InterruptedException e) {
-                LOG.debug("callback {} is not waited for any more", arguments, e);
+                LOG.debug("Interrupted while waiting for callback {}", arguments, e);
             } finally {
                 started.countDown();
             }
         }
 
-        /** Empty if a later one came first. */
+        /** Starts the callback script. Returns empty if a later callback has already superseded it. */
         private synchronized Optional<UserCommand> begin() throws PostgresException {
             if (!over) {
                 running = Optional.of(UserCommand.start(command, arguments, Map.of()));
@@ -156,9 +157,11 @@ public final class PgScripts implements Scripts, AutoCloseable {
 
         private synchronized void ended(int code) {
             if (over) {
-                LOG.info("callback {} still ran when the next one came, and was killed", arguments);
+                LOG.info(
+                        "Callback {} was killed, because it was still running when the next callback was due",
+                        arguments);
             } else if (code != 0) {
-                LOG.warn("callback {} ended with exit code {}", arguments, code);
+                LOG.warn("Callback {} exited with code {}", arguments, code);
             }
             over = true;
             running = Optional.empty();
@@ -167,14 +170,14 @@ public final class PgScripts implements Scripts, AutoCloseable {
         private synchronized void end() {
             if (!over) {
                 over = true;
-                running.ifPresent(UserCommand::end);
+                running.ifPresent(UserCommand::kill);
             }
         }
 
         void awaitStart() {
             try {
-                if (!started.await(LAST_START.toMillis(), TimeUnit.MILLISECONDS)) {
-                    LOG.warn("callback {} could not be started before the end", arguments);
+                if (!started.await(LAST_CALLBACK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
+                    LOG.warn("Callback {} could not be started before the agent exited", arguments);
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();

@@ -17,15 +17,15 @@ import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.copy.PgRewind;
-import org.pgregent.pg.copy.ServerFolders;
+import org.pgregent.pg.copy.ServerDirectories;
 import org.pgregent.pg.observe.Observer;
-import org.pgregent.pg.observe.Opening;
 import org.pgregent.pg.observe.PgProbe;
+import org.pgregent.pg.observe.ReadinessWaiter;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Mark;
+import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
@@ -39,7 +39,7 @@ final class PgServer {
     private static final Duration RELOAD = Duration.ofSeconds(5);
     private static final Duration UNCONFIRMED_RELOAD = Duration.ofSeconds(1);
     private static final Duration POLL = Duration.ofMillis(10);
-    private static final Duration MAKING_READY = Duration.ofMinutes(10);
+    private static final Duration PREPARATION_TIMEOUT = Duration.ofMinutes(10);
 
     private final PgConfig config;
     private final PgProcess process;
@@ -51,12 +51,12 @@ final class PgServer {
     private final SkippedTimelines skipped;
     private final PgScripts scripts;
     private final ClientGate gate;
-    private final Mark clientsHeld;
-    private final Opening opening;
+    private final MarkerFile clientsHeld;
+    private final ReadinessWaiter readiness;
     private final StartParameters startParameters;
     private volatile Optional<PostgresSettings> applied = Optional.empty();
     private volatile Role writtenFor = Role.REPLICA;
-    /** This node's own configuration changed since the files were written. */
+    /** Whether the local configuration has changed since PostgreSQL's configuration files were written. */
     private volatile boolean reconfigured;
 
     PgServer(
@@ -80,8 +80,8 @@ final class PgServer {
         this.skipped = skipped;
         this.scripts = scripts;
         this.gate = gate;
-        this.clientsHeld = new Mark(config.folders().stateDir().resolve("clients-held"), config.dataDir());
-        this.opening = new Opening(config, process, probe);
+        this.clientsHeld = new MarkerFile(config.directories().stateDir().resolve("clients-held"), config.dataDir());
+        this.readiness = new ReadinessWaiter(config, process, probe);
         this.startParameters = new StartParameters(controlData);
     }
 
@@ -98,7 +98,7 @@ final class PgServer {
                 clientsHeld.isSet());
     }
 
-    /** This node's own configuration has changed: {@link #applied} has no fingerprint until the files are written again. */
+    /** Notes a change of the local configuration, so that PostgreSQL's files count as outdated until rewritten. */
     void markReconfigured() {
         reconfigured = true;
     }
@@ -110,22 +110,22 @@ final class PgServer {
             continueStart(running.get(), settings, role, deadline);
             return;
         }
-        // Making a standby's folder ready may take long; the server's time counts from its start on.
+        // A standby's start timeout begins only at the postmaster's launch, as the steps before it may take long.
         Duration patience = deadline.left();
-        Deadline ready = role.standby() ? Deadline.in(MAKING_READY) : deadline;
-        // A file may have been deleted by mistake, or a clone may have been interrupted before this step.
-        files.copies().restoreMissing();
+        Deadline ready = role.standby() ? Deadline.in(PREPARATION_TIMEOUT) : deadline;
+        // Restore missing configuration files from their backups, after a mistaken deletion or an interrupted clone.
+        files.backups().restoreMissing();
         if (role.standby()) {
             skipped.dropUnused();
         }
-        rewind.requireWhole(controlData, ready);
+        rewind.requireNoInterruptedRewind(controlData, ready);
         rewind.archiveBeforeFollowing(role, controlData);
         writeFiles(settings, role, ready);
         Optional<SortedMap<String, String>> former =
-                opening.wantsFormer() ? files.takeBack(settings, role) : Optional.empty();
+                readiness.needsPreviousConfig() ? files.restorePrevious(settings, role) : Optional.empty();
         SortedMap<String, String> parameters = former.orElse(files.commandLine());
-        ServerFolders.make(config.dataDir(), files.values());
-        ServerFolders.removeSocketLocks(
+        ServerDirectories.createMissing(config.dataDir(), files.values());
+        ServerDirectories.removeSocketLocks(
                 config.dataDir(), files.values(), Objects.requireNonNull(parameters.get("port")));
         clientsHeld.set(settings.isStrict() && !role.standby());
         gate.around(clientsHeld.isSet(), () -> {
@@ -137,21 +137,22 @@ final class PgServer {
                     ready);
             applied = Optional.of(settings);
             if (former.isPresent()) {
-                // Should the wait end early, what is wanted is written once the server is up.
+                // PostgreSQL was started with its previous configuration. Mark the files as outdated, so that a later
+                // HA cycle writes the new configuration even if the wait below fails.
                 reconfigured = true;
             }
-            opening.await(role, role.standby() ? Deadline.in(patience) : deadline);
+            readiness.await(role, role.standby() ? Deadline.in(patience) : deadline);
         });
-        files.copies().keep();
+        files.backups().backUp();
         if (former.isPresent()) {
-            // What is wanted stands in the file again, and is shown as waiting for a restart.
-            Deadline rest = Deadline.in(MAKING_READY);
+            // PostgreSQL started only with its previous configuration. Write the new configuration again and reload, so
+            // that the changed parameters show as pending restart.
+            Deadline rest = Deadline.in(PREPARATION_TIMEOUT);
             writeFiles(settings, role, rest);
             reload(rest);
         }
     }
 
-    /** The server runs already: waits for it if it has the wanted role, and fails otherwise. */
     private void continueStart(
             ProcFs.Stat running, PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
@@ -160,7 +161,7 @@ final class PgServer {
             throw new PostgresException("cannot start as " + (role.standby() ? "standby" : "primary") + ": postmaster "
                     + running.pid() + " is running as " + (standby ? "standby" : "primary"));
         }
-        opening.await(role, deadline);
+        readiness.await(role, deadline);
         follow(settings, role, deadline);
     }
 
@@ -171,7 +172,7 @@ final class PgServer {
         Optional<String> restore = files.value("restore_command");
         writeFiles(settings, role, deadline);
         applied = Optional.of(settings);
-        int major = PgVersions.ofFolder(config.dataDir());
+        int major = PgVersions.ofDataDirectory(config.dataDir());
         boolean upstreamChanged =
                 !conninfo.equals(files.value("primary_conninfo")) || !slot.equals(files.value("primary_slot_name"));
         boolean restart = upstreamChanged && !PgVersions.CONNINFO_RELOADABLE.isIn(major)
@@ -181,41 +182,41 @@ final class PgServer {
             stop(StopMode.FAST, deadline);
             start(settings, role, deadline);
         } else {
-            // Also when nothing changed: a former agent may have written the files and died before the reload.
+            // Reload even if nothing changed: a previous agent may have written the files and died before the reload.
             reload(deadline);
-            tellOfReload(settings);
+            runReloadCallback(settings);
         }
     }
 
     void applyConfiguration(PostgresSettings settings, Deadline deadline)
             throws PostgresException, InterruptedException {
         Map<String, String> former = files.values();
-        // Files that this node's configuration names may have changed too, and only the server reads those.
+        // After the agent has reloaded its own configuration, reload PostgreSQL even if no generated file changes,
+        // because the user may have edited files that only PostgreSQL reads.
         boolean asked = reconfigured;
         boolean changed = writeFiles(settings, files.role(), deadline);
-        // The files of an earlier agent may be right and never have been read.
+        // Always reload the first time: a previous agent may have written the files without reloading PostgreSQL.
         boolean first = applied.isEmpty();
         applied = Optional.of(settings);
         if (settings.replacesNames()) {
-            changes.tell(former, deadline);
-            loadNames(settings, deadline);
+            changes.logChanges(former, deadline);
+            reloadStandbyNames(settings, deadline);
         } else if (changed || first || asked) {
-            changes.tell(former, deadline);
-            if (changes.takesRules(deadline)) {
-                files.copies().keepRules();
+            changes.logChanges(former, deadline);
+            if (changes.isHbaValid(deadline)) {
+                files.backups().backUpAuthFiles();
             }
             reload(deadline);
         } else {
             LOG.info("No PostgreSQL configuration items changed, nothing to reload.");
         }
         if ((changed || asked) && !first) {
-            tellOfReload(settings);
+            runReloadCallback(settings);
         }
         if (files.usesLastValid() && !settings.replacesNames()) {
-            // The task is repeated after a failure, and so the user's files are included again once they are correct.
-            throw new PostgresException(
-                    "a file that " + files.conf() + " should include has an error, so its last valid"
-                            + " values are used instead; correct the error that the previous warning names");
+            // Throw, so that the agent keeps retrying and applies the user's include files once they are corrected.
+            throw new PostgresException("a file included by " + files.conf() + " has an error, so its last valid"
+                    + " values are used instead; correct the error that the previous warning names");
         }
     }
 
@@ -224,7 +225,7 @@ final class PgServer {
         process.stop(mode, deadline);
     }
 
-    /** Clears {@link #reconfigured} first, so that a change during the write is not lost; sets it again if the write fails. */
+    /** Writes the configuration files. Clears {@link #reconfigured} first, so a concurrent change sets it again. */
     private boolean writeFiles(PostgresSettings settings, PgConfigFiles.RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
         boolean wasReconfigured = reconfigured;
@@ -242,21 +243,21 @@ final class PgServer {
         }
     }
 
-    private void loadNames(PostgresSettings settings, Deadline deadline)
+    private void reloadStandbyNames(PostgresSettings settings, Deadline deadline)
             throws PostgresException, InterruptedException {
         if (settings.isStrict() && files.isStandby()) {
             clientsHeld.set(true);
         }
         reloadAndWait(clientsHeld.isSet(), deadline);
-        changes.requireNames(settings.synchronous().orElseThrow().names(), deadline);
+        changes.requireStandbyNames(settings.synchronous().orElseThrow().names(), deadline);
     }
 
     void admitClients(Deadline deadline) throws PostgresException, InterruptedException {
         try {
             reloadAndWait(false, deadline);
         } catch (PostgresException e) {
-            // The postmaster reloads pg_hba.conf whether or not the agent can log in to see that.
-            LOG.warn("Admitting clients without a confirmation of the reload: {}", e.getMessage());
+            // Send SIGHUP without waiting for confirmation: that suffices to load pg_hba.conf without the reject rules.
+            LOG.warn("Admitting clients without a confirmation that pg_hba.conf was reloaded: {}", e.getMessage());
             gate.around(false, () -> signalReload(deadline));
         }
         clientsHeld.set(false);
@@ -268,19 +269,21 @@ final class PgServer {
         gate.around(holdClients, () -> {
             String before;
             try {
-                before = changes.lastRead(soon);
+                before = changes.lastReloadTime(soon);
             } catch (PostgresException e) {
-                // Waiting commits may have used up all connections, and only the new names can end that.
+                // The query failed, but send SIGHUP anyway: sessions that wait for a synchronous standby may occupy all
+                // connection slots until the new synchronous_standby_names is loaded.
                 signalReload(deadline);
-                // The lines that refuse clients must stay in pg_hba.conf until the postmaster has read it.
+                // Pause, so that the postmaster reads the temporary reject rules in pg_hba.conf before they are
+                // removed.
                 deadline.pause(holdClients ? UNCONFIRMED_RELOAD : Duration.ZERO);
                 throw e;
             }
             signalReload(deadline);
-            while (changes.lastRead(deadline).equals(before)) {
+            while (changes.lastReloadTime(deadline).equals(before)) {
                 if (soon.hasPassed()) {
                     throw new PostgresException(
-                            "PostgreSQL does not take its configuration: correct the errors that the view pg_file_settings shows");
+                            "PostgreSQL did not reload its configuration: correct the errors shown in the pg_file_settings view");
                 }
                 soon.pause(POLL);
             }
@@ -298,12 +301,13 @@ final class PgServer {
     private void signalReload(Deadline deadline) throws PostgresException, InterruptedException {
         Optional<ProcFs.Stat> postmaster = process.postmaster();
         if (postmaster.isPresent()) {
-            LOG.info("PostgreSQL reads its configuration anew");
+            LOG.info("Reloading the PostgreSQL configuration");
             process.signal("HUP", postmaster.get(), deadline);
         }
     }
 
-    private void tellOfReload(PostgresSettings settings) {
-        scripts.tell(settings, new Callback(Callback.Event.ON_RELOAD, files.isStandby() ? Role.REPLICA : Role.PRIMARY));
+    private void runReloadCallback(PostgresSettings settings) {
+        scripts.runCallback(
+                settings, new Callback(Callback.Event.ON_RELOAD, files.isStandby() ? Role.REPLICA : Role.PRIMARY));
     }
 }

@@ -18,15 +18,15 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
 /**
- * The agent's side of the hardware watchdog: whether it can be used, and what the guard is told of it. The guard holds the
- * device. Called under the lock of {@link GuardProcess}, except for {@link #use}.
+ * Decides whether the hardware watchdog can be used, and builds the watchdog arguments for the guard, which holds the
+ * device open. All methods except {@link #use} are called under the lock of {@link GuardProcess}.
  */
 final class Watchdog {
 
-    /** The logger that Patroni's name {@code patroni.watchdog} stands for. */
+    /** Uses the logger of {@link GuardProcess}, to which Patroni's logger name {@code patroni.watchdog} is mapped. */
     private static final Logger LOG = LoggerFactory.getLogger(GuardProcess.class);
 
-    private final Path note;
+    private final Path stateFile;
     private volatile WatchdogConfig wanted = WatchdogConfig.OFF;
     private WatchdogConfig config = WatchdogConfig.OFF;
     private Duration ttl = Duration.ZERO;
@@ -35,22 +35,24 @@ final class Watchdog {
     private Optional<String> problem = Optional.empty();
     private Optional<String> logged = Optional.empty();
 
-    /** After the guard could not use the device, it is not tried for one ttl, so that another node can take the lead. */
+    /** When to retry a watchdog device that failed: one ttl later, so that another node can become leader first. */
     private Optional<Deadline> nextTry = Optional.empty();
 
-    /** The timeout of the device that the present guard holds; 0 if it holds none. */
+    /** The timeout of the watchdog device that the current guard holds open, or 0 if it holds none. */
     private long activeSeconds;
 
-    /** The device whose timer may run, even if no guard lives. */
+    /** The watchdog device whose timer may be running, even if the guard has died. */
     private Optional<Path> started = Optional.empty();
 
-    /** @param note a file that names the started device, for the next agent */
-    Watchdog(Path note) {
-        this.note = note;
+    /**
+     * @param stateFile records the activated watchdog device, so that a restarted agent can stop its timer
+     */
+    Watchdog(Path stateFile) {
+        this.stateFile = stateFile;
         try {
-            started = Files.exists(note) ? Optional.of(Path.of(Files.readString(note))) : Optional.empty();
+            started = Files.exists(stateFile) ? Optional.of(Path.of(Files.readString(stateFile))) : Optional.empty();
         } catch (IOException e) {
-            LOG.warn("{} cannot be read: {}", note, e.toString());
+            LOG.warn("Cannot read the watchdog state file {}: {}", stateFile, e.toString());
         }
     }
 
@@ -69,10 +71,10 @@ final class Watchdog {
         if (config.mode() == Mode.OFF) {
             problem = Optional.empty();
         } else if (nextTry.isEmpty()) {
-            // An open device works whatever has become of its file.
+            // Skip the file checks for an open device: it keeps working even if its device file was removed or changed.
             boolean open = activeSeconds > 0 && started.equals(Optional.of(config.device()));
             Optional<String> ofDevice = open ? Optional.empty() : config.deviceProblem();
-            found(ofDevice.or(() -> config.timingProblem(settings)));
+            setProblem(ofDevice.or(() -> config.timingProblem(settings)));
         }
     }
 
@@ -80,7 +82,7 @@ final class Watchdog {
         return config.mode() == Mode.REQUIRED && problem.isPresent();
     }
 
-    /** Notes that the device is about to be started. Returns what is to be added to the guard's command {@code deadline}. */
+    /** Records that the watchdog device is about to be opened, and returns its arguments for the guard process. */
     String beforeArming() {
         if (config.mode() == Mode.OFF || paused || problem.isPresent()) {
             stopIfLeftByAnotherGuard();
@@ -88,21 +90,22 @@ final class Watchdog {
         }
         if (!started.equals(Optional.of(config.device()))) {
             stopIfLeftByAnotherGuard();
-            note(Optional.of(config.device()));
+            recordStarted(Optional.of(config.device()));
         }
         byte[] path = config.device().toString().getBytes(StandardCharsets.UTF_8);
         return " " + config.timeoutSeconds(ttl) + " " + loopWait + (config.testing() ? " testing " : " default ")
                 + HexFormat.of().withPrefix("\\x").formatHex(path);
     }
 
-    /** @param state the fourth word of the guard's answer */
+    /** Handles the watchdog state in the guard's reply: the timeout in seconds, "closed", or an error keyword. */
     void reported(String state) {
         switch (state) {
             case "closed" -> closed();
-            case "unopened" -> refused("cannot be opened: see that no other program holds it, such as systemd");
-            case "unset" -> refused("takes no timeout: see that it is a watchdog, and that perl is installed");
-            case "long" -> refused("keeps a timeout that ends after the lease: raise ttl, or use another device");
-            case "short" -> refused("keeps a timeout below loop_wait: lower loop_wait, or use another device");
+            case "unopened" -> refused("cannot be opened: check that no other program, such as systemd, is using it");
+            case "unset" ->
+                refused("does not accept a timeout: check that it is a watchdog and that perl is installed");
+            case "long" -> refused("has a timeout longer than the lease: raise ttl, or use another device");
+            case "short" -> refused("has a timeout shorter than loop_wait: lower loop_wait, or use another device");
             default -> activated(Long.parseLong(state));
         }
     }
@@ -121,18 +124,18 @@ final class Watchdog {
 
     private void refused(String why) {
         activeSeconds = 0;
-        note(Optional.empty());
+        recordStarted(Optional.empty());
         nextTry = Optional.of(Deadline.in(ttl));
-        found(config.problem(why));
+        setProblem(config.problem(why));
     }
 
-    private void found(Optional<String> now) {
+    private void setProblem(Optional<String> now) {
         problem = now;
         Optional<String> line = now.map(why -> hasFailed()
-                ? why + ". watchdog.mode is required, so this node does not lead"
-                : why + ". No hardware watchdog is used; the guard stops PostgreSQL before the lease ends");
+                ? why + ". watchdog.mode is required, so this node cannot be the leader"
+                : why + ". No hardware watchdog is used; the guard stops PostgreSQL before the lease expires");
         if (line.isPresent() && !line.equals(logged)) {
-            // Most machines have no device, and automatic is the default.
+            // Log an unavailable default device as INFO unless it is required: most machines have no watchdog.
             boolean usual = !hasFailed()
                     && config.device().equals(WatchdogConfig.OFF.device())
                     && !Files.isWritable(config.device());
@@ -141,11 +144,10 @@ final class Watchdog {
         }
     }
 
-    /** The guard has closed the device, if it held one. */
     void closed() {
         if (activeSeconds > 0) {
-            LOG.info("the hardware watchdog is stopped");
-            note(Optional.empty());
+            LOG.info("The hardware watchdog is stopped");
+            recordStarted(Optional.empty());
         }
         activeSeconds = 0;
     }
@@ -160,30 +162,30 @@ final class Watchdog {
         }
     }
 
-    /** A guard that was killed has left the timer running. If no new guard opens the device, the machine would be reset. */
+    /** Stops the hardware watchdog if a killed guard process left it running, because it would reset the machine. */
     void stopIfLeftRunning() {
         if (started.isEmpty()) {
             return;
         }
-        // For reading too, or a pipe would wait for a reader.
+        // Open for reading too: in tests the device is a named pipe, on which a write-only open would block.
         try (FileChannel device = FileChannel.open(started.get(), StandardOpenOption.READ, StandardOpenOption.WRITE)) {
             device.write(ByteBuffer.wrap(new byte[] {'V'}));
             activeSeconds = 0;
-            note(Optional.empty());
+            recordStarted(Optional.empty());
         } catch (IOException e) {
-            LOG.debug("the watchdog {} cannot be stopped now; a guard may hold it: {}", started.get(), e.toString());
+            LOG.debug("Cannot stop watchdog {}; a guard process may have it open: {}", started.get(), e.toString());
         }
     }
 
-    private void note(Optional<Path> device) {
+    private void recordStarted(Optional<Path> device) {
         started = device;
         try {
-            Files.deleteIfExists(note);
+            Files.deleteIfExists(stateFile);
             if (device.isPresent()) {
-                Files.writeString(note, device.get().toString());
+                Files.writeString(stateFile, device.get().toString());
             }
         } catch (IOException e) {
-            LOG.warn("{} cannot be written: {}", note, e.toString());
+            LOG.warn("Cannot write the watchdog state file {}: {}", stateFile, e.toString());
         }
     }
 }

@@ -8,10 +8,10 @@ import java.util.Optional;
 import org.pgregent.core.model.Settings;
 
 /**
- * The section {@code watchdog} of a node's file.
+ * The {@code watchdog} section of the local configuration.
  *
  * @param safetyMargin seconds by which the device's timeout is shorter than ttl; -1 for half of ttl
- * @param testing the device is a named pipe, and the timeout is written into it as text
+ * @param testing whether the device is a named pipe, to which the timeout is written as text
  */
 public record WatchdogConfig(Mode mode, Path device, long safetyMargin, boolean testing) {
 
@@ -27,7 +27,7 @@ public record WatchdogConfig(Mode mode, Path device, long safetyMargin, boolean 
         return safetyMargin == -1 ? ttl.toSeconds() / 2 : ttl.toSeconds() - safetyMargin;
     }
 
-    /** Why the timeout does not fit the cluster's timers. The sentence begins as Patroni's does. */
+    /** Returns an error message, starting with Patroni's wording, if the watchdog timeout is below loop_wait. */
     public Optional<String> timingProblem(Settings settings) {
         long loopWait = settings.loopWait().toSeconds();
         return timeoutSeconds(settings.ttl()) >= loopWait
@@ -37,13 +37,13 @@ public record WatchdogConfig(Mode mode, Path device, long safetyMargin, boolean 
                         + ": raise ttl, or lower loop_wait or watchdog.safety_margin");
     }
 
-    /** Why this user cannot use the device. It is not opened, because that would start its timer. */
+    /** Returns why the watchdog device is unusable, or empty. Does not open it, as that would start its timer. */
     public Optional<String> deviceProblem() {
         if (!Files.exists(device)) {
-            return problem("does not exist: load its driver, such as with modprobe softdog");
+            return problem("does not exist: load its driver, for example with modprobe softdog");
         }
         if (Files.isRegularFile(device) || Files.isDirectory(device)) {
-            return problem("is no device: name one, such as /dev/watchdog");
+            return problem("is not a device: specify a device such as /dev/watchdog");
         }
         if (!Files.isWritable(device)) {
             return problem("is not writable: make the agent's user its owner");

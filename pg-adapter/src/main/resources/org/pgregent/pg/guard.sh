@@ -1,65 +1,64 @@
 #!/bin/bash
-# The guard: kills every PostgreSQL process of one data folder when the lease it may run on ends unattended.
+# The guard: kills all PostgreSQL processes of one data directory if the leader lease expires and the agent has not stopped them.
 #
-# usage: guard.sh GUARD_FOLDER DATA_FOLDER SERVER_NAME
+# usage: guard.sh GUARD_DIRECTORY DATA_DIRECTORY SERVER_NAME
 #
-# It trusts little but Linux: not the agent (which may be dead, stopped or out of memory), not a disk that is full or hangs (from
-# the first deadline until the server is killed it reads and writes nothing outside /proc), not a fork (all of it is done with what
-# bash has built in), not a free file descriptor. Times are those of /proc/uptime, which neither jumps nor stops while the machine
-# sleeps, in milliseconds; the agent reads the same clock.
-# One exception: the timeout of a hardware watchdog is set by perl, because bash has no ioctl.
+# The guard must work even if the agent is dead, suspended or out of memory, if a disk is full or hangs, if fork fails, and if no
+# file descriptor is free. So from the first deadline until the kill it avoids file access outside /proc and uses only bash builtins.
+# The one exception is perl, which sets the timeout of a hardware watchdog, because bash has no ioctl.
+# Times are milliseconds of /proc/uptime, which never jumps and keeps running during system suspend. The agent reads the same clock.
 #
-# Commands come through the fifo "commands", one a line, each with a number that the answer repeats:
-#   deadline N D G    from D on no process of the data directory can commit: suspended and asked to quit at D - G, killed at D - G/2.
-#                     A server with many backends is suspended earlier, but not before D - 2 G.
-#                     The latest command counts, also with an earlier D (a shorter lease).
+# Commands arrive on the FIFO "commands", one per line, each with a number N that the reply repeats:
+#   deadline N D G    ensures that no server process can commit from time D on. With the margin G, the processes get SIGSTOP and
+#                     SIGQUIT at D - G, and SIGKILL at D - G/2. A server with many backends is suspended earlier, but not before
+#                     D - 2 G. The latest command applies, even if its D is earlier (a shorter lease).
 #   deadline N D G W LEAST DRIVER DEVICE
-#                     the same, with the hardware watchdog DEVICE (each byte as \xNN) set to W seconds at most. A device that
-#                     can only do less than LEAST seconds is not used. The answer has a fourth word: the device's timeout, "closed",
-#                     or why it cannot be used. Without these arguments the device is closed.
-#   disarm N          no deadline any more
-#   ping N PID START  names the agent's process by its pid and start time
-#   quit N            ends the guard and removes its fifos
-# Answers go through the fifo "answers": "ok N D" or "no N D", where D is the deadline it has now, or "none".
-# Past D it kills every server that is started in that directory, until another deadline or "disarm" arrives. It exits when D has
-# passed and the agent has been dead for a minute. The only server that it spares is one that is finishing a clean shutdown.
+#                     also sets the hardware watchdog DEVICE (each byte as \xNN) to at most W seconds. A device that supports
+#                     only timeouts below LEAST seconds is not used. The reply has a fourth field: the device's timeout, "closed",
+#                     or the reason why it cannot be used. Without these arguments the device is closed.
+#   disarm N          clears the deadline
+#   ping N PID START  identifies the agent's process by its pid and start time
+#   quit N            makes the guard remove its FIFOs and exit
+# Replies go to the FIFO "answers": "ok N D" or "no N D", where D is the current deadline or "none".
+# After D the guard kills every server that starts in the data directory, until a new deadline or "disarm" arrives. It spares only
+# a server that is finishing a clean shutdown. The guard exits when D has passed and the agent has been dead for a minute.
 
 LC_ALL=C
 dir=$1 data=$2 name=$3
 umask 077
 cd / || exit 1
 
-# A friendly signal to the agent's group, session or unit does not end the guard; "quit" does.
+# Signals sent to the agent's process group, session or systemd unit must not stop an armed guard; the "quit" command does.
 trap '' HUP INT QUIT PIPE
 term=0
 trap 'term=1' TERM
 
 rm -f "$dir/commands" "$dir/answers" "$dir/pid"
 mkfifo "$dir/commands" "$dir/answers" || exit 1
-# Open for both directions: neither end ever waits for the other to be there.
+# Open the FIFOs for reading and writing, so that the open does not block until the agent connects.
 exec 3<>"$dir/commands" 4<>"$dir/answers" || exit 1
 
-now= glanced=0          # the last time known, and the wall clock then, in microseconds
-deadline= margin=0      # D and G; no deadline: disarmed
-asked=0 busy=0          # SIGQUIT was sent; the last look found something alive, or could not see
-searched=0              # when servers were last looked for by their working folder
-held=                   # file descriptor 5 is the data folder
-report=                 # what was done, for the log
-postmaster=             # its pid, if it was found
-children=               # the pids of its children, once they are suspended
+now= glanced=0          # the last uptime read (ms), and the wall clock at that moment (microseconds)
+deadline= margin=0      # the deadline D (empty if disarmed) and the margin G
+asked=0 busy=0          # asked: SIGQUIT was sent; busy: the last scan found a server process, or failed
+searched=0              # the time of the last search for servers by working directory
+held=                   # set while file descriptor 5 is open on the data directory
+report=                 # the signals sent so far, for the log
+postmaster=             # the postmaster's pid, if known
+children=               # the pids of the postmaster's children, once they are suspended
 spared=                 # the postmaster's pid, if it may finish its shutdown
 agent= agent_start=     # the agent's pid and start time
 attended=0              # when the agent was last found alive
-declare -A prey=()      # pid -> start time, of all that is to die
-declare -A parent=()    # pid -> parent, of one look
-device= driver=         # file descriptor 6 is this hardware watchdog
-period=0 requested=0    # its timeout, and the one it was asked for, in seconds
-fed=0 planned=          # when its last keepalive was written; the command that it was set for
-watchdog=closed         # the fourth word of the answer
+declare -A prey=()      # pid -> start time of each process to kill
+declare -A parent=()    # pid -> parent pid, from the last scan
+device= driver=         # the hardware watchdog that is open on file descriptor 6, and its driver
+period=0 requested=0    # the watchdog's actual and requested timeout, in seconds
+fed=0 planned=          # the time of the last watchdog keepalive; the command that last configured the watchdog
+watchdog=closed         # the watchdog state, sent as the fourth field of a reply
 
 say() { printf '%s %s [%s] %s\n' "${EPOCHSECONDS}" guard "$$" "$*"; }
 
-# If /proc/uptime cannot be read, the wall clock tells how much time has passed. It may be set back meanwhile; that costs one step.
+# Updates $now from /proc/uptime. If that is unreadable, adds the elapsed wall-clock time; a backward clock jump loses one step.
 now() {
     local up rest wall=${EPOCHREALTIME/./}
     if read -r up rest </proc/uptime; then
@@ -70,12 +69,12 @@ now() {
     glanced=$wall
 }
 
-# Fills comm, state, ppid, start from /proc/PID/stat; fails if the process is gone or a zombie. The name may hold anything,
-# so it ends at the last parenthesis.
+# Sets comm, state, ppid and start from /proc/PID/stat; fails if the process is gone or a zombie. The process name may contain
+# any character, so it ends at the last parenthesis.
 look() {
     local line rest
     if ! read -r line <"/proc/$1/stat"; then
-        # Reading takes a descriptor, which may be lacking; seeing that it is there does not. Then known prey counts as alive.
+        # The read may have failed for lack of a file descriptor. A known target then counts as alive if /proc/PID exists.
         start=${prey[$1]} ppid=0 comm=
         [[ -n $start && -e /proc/$1 ]]
         return
@@ -86,24 +85,26 @@ look() {
     [[ $state != [ZXx] ]]
 }
 
-# Whether that very process lives: its pid may have passed to another since it was seen.
+# Whether the pid is still the process to kill. The start time is compared, because the pid may have been reused.
 is_prey() { look "$1" && [[ $start == "${prey[$1]}" ]]; }
 
 slay() { is_prey "$2" && kill -"$1" "$2"; }
 
-# Ours may be a script that runs "postgres"; and some units start the server as "postmaster".
+# Standard names count too: SERVER_NAME may be a wrapper script for "postgres", and some systemd units start "postmaster".
 is_server() { [[ $comm == "$name" || $comm == postgres || $comm == postmaster ]]; }
 
-# By name, or by the folder that was there when the deadline was given: it may have been moved, or its parent be locked.
+# Whether the process runs in the data directory. Also compares with descriptor 5, because the directory may have been moved or its
+# parent made inaccessible since the deadline was set.
 works_here() { [[ $1/cwd -ef $data || $1/cwd -ef /proc/$$/fd/5 ]]; }
 
-# Holds on to the folder as it is now. Before the first answer: if the disk hangs already, there is none, and this node does not lead.
+# Opens the data directory on descriptor 5. This precedes the first reply, so that if the disk already hangs, the agent gets no
+# acknowledgement and this node does not become primary.
 hold() {
     [[ -n $held || ! -d $data ]] || { exec 5<"$data" && held=1; }
 }
 
-# Looks at every process of this user; adds to the prey all who descend from it. Sets busy to whether any of the prey lives.
-# "scan all" first adds the servers that work in the data folder. That asks the disk, and if it hangs, so does this.
+# Scans this user's processes and adds all descendants of known targets to "prey". Sets busy if any target is alive.
+# "scan all" first adds the servers that run in the data directory. That accesses the disk, so it blocks if the disk hangs.
 scan() {
     local p pid grown
     local -A seen=()
@@ -127,31 +128,31 @@ scan() {
         done
     done
     for pid in "${!prey[@]}"; do
-        # Without a descriptor /proc seems empty, so what was not seen is looked at by itself.
+        # Without a free file descriptor /proc appears empty, so a target that the scan missed is checked individually.
         if [[ ${seen[$pid]} == "${prey[$pid]}" ]] || is_prey "$pid"; then busy=1; else unset "prey[$pid]"; fi
     done
     look $$ || busy=1
     if [[ $1 == all ]]; then now; searched=$now; fi
 }
 
-# Sets named to the pid in postmaster.pid, and fails unless that is a living server. Single-user mode writes a minus sign.
+# Sets named to the pid in postmaster.pid, and fails unless that is a running server. Single-user mode writes a minus sign.
 peek() {
     read -r named <"$data/postmaster.pid" || return 1
     named=${named#-}
     [[ $named == [0-9]* ]] && look "$named" && is_server
 }
 
-# Called with each deadline, because there may be no free descriptor when the time has come. It reads the disk only if no postmaster
-# is known. It never scans: on a busy server a scan can take longer than the lease.
+# Remembers the postmaster whenever a deadline is set, because no file descriptor may be free when it expires. Reads the disk only
+# if no postmaster is known. Never scans /proc, because on a busy server a scan can take longer than the lease.
 note_postmaster() {
     [[ -n $postmaster ]] && is_prey "$postmaster" && return
     postmaster=
     peek && works_here "/proc/$named" && postmaster=$named prey=([$named]=$start)
 }
 
-# This is the only step that must be complete by D, so it uses as little CPU time as possible. A process with a pending SIGSTOP
-# executes no further instruction. SIGQUIT would not do, from here or from the postmaster: thousands of exiting backends take the CPU
-# from the sender before it has reached the last one. A suspended postmaster reaps no child, so none of these pids can be reused.
+# Sends SIGSTOP to the postmaster and its children. This is the only step that must be complete by D, so it uses minimal CPU time.
+# A process with a pending SIGSTOP executes no further instruction. SIGQUIT is too slow: thousands of exiting backends starve the
+# sender of CPU before it has signalled the last one. A suspended postmaster reaps no child, so none of these pids can be reused.
 suspend_server() {
     children=
     [[ -n $postmaster ]] && slay STOP "$postmaster" || return 1
@@ -162,7 +163,7 @@ suspend_server() {
 }
 
 # Whether the suspended server can never commit again: it has accepted a shutdown request, and only processes that run no SQL are
-# left. Titles are matched at their end, which no client can choose. Any doubt means no.
+# left. Process titles are matched at their end, which clients cannot control. In case of doubt the result is false.
 is_finishing() {
     local pid title program
     local -a lock
@@ -172,13 +173,13 @@ is_finishing() {
     for pid in $children; do
         title=unreadable
         read -r -d '' title <"/proc/$pid/cmdline"
-        # An exiting process has no title. A new connection has the postmaster's until it is admitted, and none is admitted now.
+        # An exiting process has no title. A new backend keeps the postmaster's title until admitted, and a stopping server admits none.
         [[ -z $title || $title == "$program" || $title =~ $harmless ]] || return 1
     done
     mapfile -t lock <"$data/postmaster.pid" && [[ ${lock[0]} == "$postmaster" && ${lock[7]} == stopping ]]
 }
 
-# Killing this server would prevent nothing, and would cost a crash recovery.
+# Resumes a server that is finishing its shutdown. It cannot commit, and killing it would only force a crash recovery.
 spare() {
     kill -CONT $children "$postmaster"
     spared=$postmaster busy=1 report=
@@ -194,11 +195,11 @@ ask_to_quit() {
     note_postmaster
     if suspend_server; then
         if is_finishing; then spare; return; fi
-        # The postmaster passes the signal on, in case the list was unreadable or lacks a child that was just being forked.
+        # The postmaster forwards SIGQUIT, which covers children that are missing from the list (unreadable, or just being forked).
         kill -QUIT $children "$postmaster"
         kill -CONT "$postmaster"
         report+=" quit:$postmaster"
-        # Descendants, such as an archive_command, can be recognized only while their parents live.
+        # Scan now: descendants, such as an archive_command, can be recognized only while their parents are alive.
         scan
         kill -CONT $children
     else
@@ -208,7 +209,8 @@ ask_to_quit() {
         done
     fi
     asked=1
-    # The agent has stopped PostgreSQL itself, and may only be waiting for the store. Otherwise it has to disarm, or the machine is reset.
+    # If PostgreSQL was already stopped, stop the watchdog: the agent may just be waiting for the DCS. Otherwise the watchdog resets
+    # the machine unless the agent disarms the guard.
     [[ -n $postmaster ]] || (( busy )) || close_device
 }
 
@@ -221,21 +223,21 @@ kill_all() {
     for pid in "${!prey[@]}"; do slay KILL "$pid" && report+=" killed:$pid"; done
 }
 
-# "V" before the close stops the device's timer. If the guard is killed, the timer goes on.
+# Closes the watchdog. Writing "V" first (the magic close) stops its timer; if the guard is killed, the timer keeps running.
 close_device() {
     [[ -z $device ]] || { printf V >&6; exec 6>&-; }
     device= planned= period=0 requested=0 watchdog=${1:-closed}
 }
 
-# Sets period to the timeout that the device has afterwards: it may round, or have a fixed one.
+# Sets the watchdog timeout, and stores the actual value in period: the device may round it or have a fixed timeout.
 set_period() {
     local patience
     requested=$1 period=
     if [[ $driver == testing ]]; then printf 'Ctimeout=%d\n' "$1" >&6 && period=$1; return; fi
-    # If perl hangs, PostgreSQL must still be asked to quit at D - G.
+    # Limit the wait for perl, because PostgreSQL must get SIGQUIT at the deadline minus the margin even if perl hangs.
     patience=$(( deadline - margin - now ))
     printf -v patience '%d.%03d' $(( patience / 1000 )) $(( patience % 1000 ))
-    # WDIOC_SETTIMEOUT, or else WDIOC_GETTIMEOUT, which has another number on PowerPC.
+    # Try the ioctl WDIOC_SETTIMEOUT, then WDIOC_GETTIMEOUT, which has a different number on PowerPC.
     read -r -t "$patience" period < <(exec perl -e '$t = pack "i", shift;
         ioctl(STDIN, 0xC0045706, $t) || ioctl(STDIN, 0x80045707, $t) || ioctl(STDIN, 0x40045707, $t) or exit 1;
         print unpack("i", $t), "\n"' "$1" <&6)
@@ -243,7 +245,7 @@ set_period() {
     (( period > 0 ))
 }
 
-# Opens the device, and gives it a timeout that ends by D - G/4. Arguments: W LEAST DRIVER DEVICE.
+# Opens the watchdog with a timeout that expires a quarter margin before the deadline. Arguments: W LEAST DRIVER DEVICE.
 set_device() {
     local path room seconds
     printf -v path %b "$4"
@@ -251,13 +253,13 @@ set_device() {
     now
     [[ -n $path && $planned != "$deadline $*" ]] && (( now < deadline - margin )) || return
     if [[ -z $device ]]; then
-        # Opened for writing, a missing device would become a file.
+        # Opening a missing device for writing would create a regular file.
         [[ -c $path || -p $path ]] && exec 6<>"$path" || { watchdog=unopened; return; }
         device=$path driver=$3
     fi
     room=$(( (deadline - margin / 4 - now) / 1000 )); (( room < 1 )) && room=1
     seconds=$(( $1 < room ? $1 : room ))
-    # The room varies with the time that a renewal takes; one second more of it is not worth a fork.
+    # The available time varies with the latency of lease renewals. Do not fork perl just to lengthen the timeout by one second.
     if (( ! period || period > room || seconds != requested && (seconds == $1 || seconds > requested + 1) )); then
         set_period "$seconds" || { close_device unset; return; }
         (( period <= room )) || { close_device long; return; }
@@ -267,8 +269,8 @@ set_device() {
     feed
 }
 
-# Writes keepalives for as long as the reset that follows the last one comes by D - G/4. That is after the kill at D - G/2, so
-# an agent that lives has time to stop PostgreSQL and disarm. May shorten wait, to be there for the last one.
+# Writes watchdog keepalives for as long as the reset after the last one would occur by D - G/4. That is after the kill at D - G/2,
+# so a running agent has time to stop PostgreSQL and disarm. May shorten $wait so as not to miss the last keepalive.
 feed() {
     [[ -n $device ]] || return
     now
@@ -278,8 +280,8 @@ feed() {
     if (( left > 30 && wait > left - 20 )); then wait=$(( left - 20 )); fi
 }
 
-# Sets lead to how long before D the server is suspended: one millisecond for each child, at least G and at most 2 G. Until D - 2 G
-# the agent may still renew the lease. Before that time nothing is counted, so a healthy primary pays nothing for this.
+# Sets lead to how long before the deadline D the server is suspended: 1 ms per child, between one and two margins (G). Until D - 2 G
+# the agent may still renew the lease. Children are not counted before that time, so a healthy primary has no overhead.
 set_lead() {
     local -a pids=()
     lead=$(( 2 * margin ))
@@ -288,13 +290,13 @@ set_lead() {
     (( ${#pids[@]} >= lead )) || lead=$(( ${#pids[@]} > margin ? ${#pids[@]} : margin ))
 }
 
-# One step of what the time asks for. Sets wait, in milliseconds.
+# Performs the step that is due at the current time. Sets wait to the milliseconds until the next step.
 act() {
     now
     if [[ -z $deadline ]]; then wait=1000; return; fi
     set_lead
     if (( now < deadline - lead )); then
-        # Not one long sleep: timers stand still while the machine sleeps, this clock does not.
+        # Sleep in short steps, because timers stop during system suspend while /proc/uptime keeps running.
         wait=$(( deadline - lead - now )); (( wait > 250 )) && wait=250
         feed
         return
@@ -309,13 +311,13 @@ act() {
     fi
     if (( busy || now - searched >= 500 )) || peek; then kill_all; fi
     wait=$(( busy ? 20 : 50 ))
-    # Not before all are dead: a log on a disk that hangs would hold up the killing.
+    # Log only after all server processes are dead, because a log write to a hung disk would delay the kill.
     if (( ! busy )) && [[ -n $report ]]; then report_kill; fi
 }
 
-# An operator whose server is killed at each start does not know of the guard's own log, so the system log is written too.
+# Logs the kill to syslog too, because an operator whose server is killed at every start may not know about guard.log.
 report_kill() {
-    say "deadline $deadline:$report; none lives at $now"
+    say "deadline $deadline:$report; all server processes gone at $now"
     report=
     logger -t pgregent-guard -p daemon.warning -- "Terminated PostgreSQL in $data: the leader lease has expired, and another node" \
         "may be primary. To run it without pgregent, stop the agent and wait until the guard (pid $$) has exited, which takes a minute." \
@@ -346,14 +348,14 @@ obey() {
 
 leave() {
     close_device
-    say "leaving"
+    say "exiting"
     if [[ $dir/commands -ef /proc/$$/fd/3 ]]; then rm -f "$dir/commands" "$dir/answers" "$dir/pid"; fi
     exit 0
 }
 
-# A guard whose fifo is gone cannot be reached; while it guards something it stays: until a minute past D, by when an agent that was
-# about to start a server has done so or is gone, or until the folder is gone and nothing works in what it was. Before D it does not
-# ask: the disk may hang.
+# Whether the guard should exit because its FIFO was removed, so that no agent can reach it. An armed guard stays until a minute
+# after the deadline, in case an agent was about to start a server, or until the data directory and its processes are gone.
+# Before the deadline the FIFO is not checked, because the disk may hang.
 abandoned() {
     now
     [[ -z $deadline ]] || (( now > deadline && ! busy )) || return 1
@@ -363,8 +365,8 @@ abandoned() {
     (( now > deadline + 60000 ))
 }
 
-# A living agent may be frozen just before it starts a server, so the guard stays for as long as that process exists, and a minute
-# longer for a server that it has already forked. After that, only an operator starts one.
+# Whether the guard should exit because the agent is dead. An agent may be frozen just before it starts a server, so the guard stays
+# while that process exists, and a minute longer for a server that it has already forked. After that, only an operator starts one.
 orphaned() {
     [[ -n $agent && -n $deadline ]] && (( now > deadline )) || return 1
     # A process that exists but cannot be read counts as alive.
@@ -376,11 +378,12 @@ orphaned() {
 
 now
 [[ -n $now ]] && look $$ || exit 1
-# This needs RLIMIT_NICE (LimitNICE in the systemd unit). With autogroup scheduling only the priority of the session counts.
+# Raise the scheduling priority, which needs RLIMIT_NICE (LimitNICE in the systemd unit). With autogroup scheduling only the
+# priority of the session counts.
 priority=normal
 if renice -n -20 -p $$ &>/dev/null; then priority=high; { echo -20 >/proc/$$/autogroup; } 2>/dev/null; fi
 printf '%s %s\n' "$$" "$start" >"$dir/pid.new" && mv -f "$dir/pid.new" "$dir/pid" || exit 1
-# What bash itself complains of would be written to the log, and that disk may hang.
+# Discard bash's own error messages, because writing them to the log could block on a hung disk.
 exec 2>/dev/null
 say "guarding $data at $priority priority"
 line= piece=
@@ -392,7 +395,7 @@ while :; do
         obey $line
         line=
     else
-        line+=$piece        # half a line at the end of the wait; the rest follows
+        line+=$piece        # the read timed out, possibly in mid-line; keep the partial command
         (( term )) && [[ -z $deadline ]] && leave
         term=0
         if abandoned || orphaned; then leave; fi

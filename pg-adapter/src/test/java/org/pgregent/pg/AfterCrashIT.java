@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -27,22 +28,23 @@ import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.config.LocalSql;
 
-/** What a crash or a power failure leaves in a data directory, and how the server comes back from there. */
+/** Tests that PostgreSQL recovers from the states in which a crash or power failure leaves the data directory. */
 @Tag("long")
 class AfterCrashIT {
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgFixture a;
     private PgFixture b;
 
     @BeforeEach
     void makeNodes() throws Exception {
-        a = new PgFixture(folder, "a").primary();
-        b = new PgFixture(folder, "b");
+        a = new PgFixture(tempDir, "a").primary();
+        b = new PgFixture(tempDir, "b");
     }
 
     @AfterEach
@@ -52,7 +54,7 @@ class AfterCrashIT {
     }
 
     @Test
-    void singleUserModeLoadsLogicalSlotsAndMoreThanTen() throws Exception {
+    void crashRecoveryHandlesMoreThanTenLogicalSlots() throws Exception {
         a.postgres.stop(StopMode.FAST, LONG);
         a.postgres.startPrimary(with(Map.of("wal_level", "logical", "max_replication_slots", "12")), LONG);
         a.sql("SELECT pg_create_logical_replication_slot('s' || i, 'pgoutput') FROM generate_series(1, 11) i");
@@ -66,7 +68,7 @@ class AfterCrashIT {
     }
 
     @Test
-    void singleUserModeIsUsedOnlyIfAStandbyCouldNotOpen() throws Exception {
+    void singleUserModeIsUsedOnlyIfAStandbyCouldNotAcceptConnections() throws Exception {
         crashDuringSubtransactions(60);
         assertThat(control(a).crashedAsPrimary()).isTrue();
         a.postgres.startReplica(NONE, Optional.empty(), LONG);
@@ -84,6 +86,29 @@ class AfterCrashIT {
         a.postgres.removeDivergedData(LONG);
     }
 
+    /**
+     * shared_preload_libraries named a library that has since been deleted, and the operator has corrected the setting.
+     * Crash recovery must use the corrected configuration, because it would fail with the old one.
+     */
+    @Test
+    void singleUserModeUsesTheCorrectedConfiguration() throws Exception {
+        Path library = tempDir.resolve("extension.so");
+        try (Stream<Path> files = Files.walk(TestedPostgres.binDir().resolveSibling("lib"))) {
+            Files.createSymbolicLink(
+                    library,
+                    files.filter(file -> file.endsWith("auto_explain.so"))
+                            .findFirst()
+                            .orElseThrow());
+        }
+        a.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.startPrimary(with(Map.of("shared_preload_libraries", library.toString())), LONG);
+        Files.delete(library);
+
+        crashDuringSubtransactions(70);
+
+        assertThat(control(a).cleanlyShutDown()).isTrue();
+    }
+
     private void crashDuringSubtransactions(int count) throws Exception {
         a.sql("CREATE TABLE IF NOT EXISTS t (x int)");
         try (Connection connection = a.connect();
@@ -96,16 +121,17 @@ class AfterCrashIT {
     }
 
     @Test
-    void aCrashedPrimaryWithoutWalOfItsOwnFollowsWithoutARewind() throws Exception {
+    void aCrashedPrimaryWithoutUnreplicatedWalFollowsWithoutARewind() throws Exception {
         startStandby();
         crashAndPromoteTheOther(a, b, 2);
-        // b crashes before its first checkpoint, so only the minimum recovery point names its timeline.
+        // Node b has not completed a checkpoint since its promotion, so the checkpoint in its pg_control is still on
+        // timeline 1. The next step crashes b in that state.
         assertThat(control(b).timeline()).isEqualTo(new Timeline(1));
         crashAndPromoteTheOther(b, a, 3);
     }
 
     private static void crashAndPromoteTheOther(PgFixture old, PgFixture next, int timeline) throws Exception {
-        // Dirty buffers keep the spread checkpoint after a promotion from ending soon.
+        // Create dirty buffers, so that the spread checkpoint after the promotion does not finish early.
         old.sql("CREATE TABLE t" + timeline + " AS SELECT generate_series(1, 100000)");
         await(
                 "all WAL is replayed",
@@ -114,7 +140,7 @@ class AfterCrashIT {
         next.postgres.promote(new Timeline(timeline), LONG);
 
         assertThat(old.postgres.compareWith(NONE, next.upstream(), LONG)).isEqualTo(Divergence.NONE);
-        next.keepSlotFor(old);
+        next.createSlotFor(old);
         old.postgres.startReplica(NONE, Optional.of(next.upstream()), LONG);
         await(
                 "streaming on the new timeline",
@@ -123,14 +149,14 @@ class AfterCrashIT {
     }
 
     @Test
-    void aCopyOfThePrimaryIsToldFromATwinWithTheSameHistory() throws Exception {
+    void distinguishesACopyOfThePrimaryFromADivergedNodeWithTheSameHistory() throws Exception {
         startStandby();
         a.postgres.stop(StopMode.FAST, LONG);
         b.postgres.follow(NONE, Optional.empty(), LONG);
         a.postgres.startReplica(NONE, Optional.empty(), LONG);
         a.postgres.promote(new Timeline(2), LONG);
         a.postgres.checkpoint(LONG);
-        // Checkpoint records of the same second could be identical.
+        // Wait, because two checkpoint records written in the same second could be identical.
         Thread.sleep(1100);
         b.postgres.promote(new Timeline(2), LONG);
         assertThat(b.view().history()).isEqualTo(a.view().history());
@@ -176,10 +202,10 @@ class AfterCrashIT {
             signal("STOP", Long.parseLong(LocalSql.text(statement, "SELECT pg_backend_pid()")));
             a.postgres.close();
             signal("KILL", a.postmasterPid());
-            await("only the backend lives", () -> a.living().size() == 1);
+            await("only the backend lives", () -> a.serverProcesses().size() == 1);
 
             try (PgPostgres nextAgent = new PgPostgres(a.config)) {
-                nextAgent.beginAfterFormer();
+                nextAgent.cleanUpAfterPreviousAgent();
                 await(
                         "PostgreSQL counts as stopped",
                         () -> nextAgent.observe(LONG).isStopped());
@@ -202,7 +228,7 @@ class AfterCrashIT {
     }
 
     private void startStandby() throws Exception {
-        a.keepSlotFor(b);
+        a.createSlotFor(b);
         b.postgres.cloneFrom(NONE, Optional.of(a.upstream()), LONG);
         b.postgres.startReplica(NONE, Optional.of(a.upstream()), LONG);
         await("streaming", () -> b.view().isStreaming());

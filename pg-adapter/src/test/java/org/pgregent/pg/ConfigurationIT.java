@@ -32,11 +32,14 @@ import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.pg.config.PgConfig;
 import org.slf4j.LoggerFactory;
 
-/** Applies settings to a real server whose configuration files are outside the data folder and have another name. */
+/**
+ * Applies settings to a real server whose configuration files are outside the data directory, and whose main file is
+ * server.conf instead of postgresql.conf.
+ */
 @TestInstance(Lifecycle.PER_CLASS)
 class ConfigurationIT {
 
-    private static final List<String> ADMITTED = List.of(
+    private static final List<String> VALID_HBA_RULES = List.of(
             "local all all scram-sha-256",
             "local replication all scram-sha-256",
             "host all all 127.0.0.1/32 scram-sha-256",
@@ -47,8 +50,8 @@ class ConfigurationIT {
     private Path configDir;
 
     @BeforeAll
-    void startOne(@TempDir Path folder) throws Exception {
-        // The folder for the sockets does not exist, as after a reboot.
+    void startServer(@TempDir Path folder) throws Exception {
+        // Configure a socket directory that does not exist yet, as after a reboot; the agent must create it.
         PgConfig usual = PgFixture.withSocket(
                 PgFixture.config(folder.resolve("n"), "n", FreePorts.take(), PgFixture.USERS),
                 folder.resolve("run/sockets"));
@@ -60,13 +63,14 @@ class ConfigurationIT {
     }
 
     @AfterAll
-    void stopIt() throws Exception {
+    void stopServer() throws Exception {
         node.close();
         assertThat(lines()).noneMatch(line -> line.contains("s3cret"));
     }
 
     private List<String> lines() {
-        // The appender uses this lock, too. Other threads write to the log meanwhile.
+        // Lock the appender while copying its events, because other threads still log and add events under the same
+        // lock.
         synchronized (log) {
             return log.list.stream().map(ILoggingEvent::getFormattedMessage).toList();
         }
@@ -77,7 +81,7 @@ class ConfigurationIT {
     }
 
     private static List<String> rules(String last) {
-        return Stream.concat(ADMITTED.stream(), Stream.of(last)).toList();
+        return Stream.concat(VALID_HBA_RULES.stream(), Stream.of(last)).toList();
     }
 
     private void restartWith(PostgresSettings settings) throws Exception {
@@ -86,10 +90,10 @@ class ConfigurationIT {
     }
 
     @Test
-    void filesLieWhereTheyAreWantedAndAreKeptBesideTheData() throws Exception {
-        assertThat(node.ask("SHOW config_file"))
+    void filesAreInTheConfigDirectoryAndBackedUpInTheDataDirectory() throws Exception {
+        assertThat(node.query("SHOW config_file"))
                 .isEqualTo(configDir.resolve("server.conf").toString());
-        assertThat(node.ask("SHOW hba_file"))
+        assertThat(node.query("SHOW hba_file"))
                 .isEqualTo(configDir.resolve("pg_hba.conf").toString());
         assertThat(configDir.resolve("server.base.conf")).content().contains("max_connections");
         assertThat(Files.readString(configDir.resolve("server.conf"))).contains("include 'server.base.conf'");
@@ -99,9 +103,9 @@ class ConfigurationIT {
     }
 
     @Test
-    void theAgentComesThroughTheSocketInTheFileSystem() throws Exception {
+    void theAgentConnectsThroughTheUnixSocket() throws Exception {
         assertThat(node.view().role()).isPresent();
-        assertThat(node.ask("SELECT string_agg(DISTINCT coalesce(client_addr::text, 'by socket'), ',')"
+        assertThat(node.query("SELECT string_agg(DISTINCT coalesce(client_addr::text, 'by socket'), ',')"
                         + " FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'"))
                 .isEqualTo("by socket");
         assertThat(node.postgres.compareWith(PostgresSettings.NONE, node.upstream(), LONG))
@@ -109,17 +113,17 @@ class ConfigurationIT {
     }
 
     @Test
-    void whatKeepsAServerFromStartingIsTakenBackAndWaits() throws Exception {
+    void settingsThatPreventAStartAreRolledBackAndStayPending() throws Exception {
         restartWith(PostgresSettings.NONE);
         PostgresSettings settings = new PostgresSettings(
                 new TreeMap<>(Map.of(
                         "shared_preload_libraries", "no_such_library", "max_connections", "120", "work_mem", "3MB")),
                 Map.of(),
                 rules("host no sense"));
-        assertThatThrownBy(() -> restartWith(settings)).hasMessageContaining("ended while starting");
+        assertThatThrownBy(() -> restartWith(settings)).hasMessageContaining("exited during startup");
         node.postgres.startPrimary(settings, LONG);
-        assertThat(node.ask("SHOW max_connections")).isEqualTo("100");
-        await("what needs no restart holds", () -> node.ask("SHOW work_mem").equals("3MB"));
+        assertThat(node.query("SHOW max_connections")).isEqualTo("100");
+        await("what needs no restart holds", () -> node.query("SHOW work_mem").equals("3MB"));
         await("the rest waits", () -> node.view().pendingRestart().size() == 2);
         assertThat(node.view().pendingRestart())
                 .containsEntry("shared_preload_libraries", new PendingRestart("", "no_such_library"))
@@ -130,14 +134,14 @@ class ConfigurationIT {
         node.postgres.applyConfiguration(
                 new PostgresSettings(new TreeMap<>(), Map.of(), rules("host no sense either")), LONG);
         assertThat(lines())
-                .anyMatch(line -> line.startsWith("PostgreSQL does not take its new pg_hba.conf and goes on")
+                .anyMatch(line -> line.startsWith("PostgreSQL rejected the new pg_hba.conf and keeps")
                         && line.contains("line 7: "));
-        // All tests of this server share the file, and with these rules the server would not start.
-        node.postgres.applyConfiguration(new PostgresSettings(new TreeMap<>(), Map.of(), ADMITTED), LONG);
+        // Restore a valid pg_hba.conf: the other tests share this server, which would not start with the invalid rules.
+        node.postgres.applyConfiguration(new PostgresSettings(new TreeMap<>(), Map.of(), VALID_HBA_RULES), LONG);
     }
 
     @Test
-    void whatIsWrongIsNamedAndTheRestIsApplied() throws Exception {
+    void invalidParametersAreLoggedAndTheRestIsApplied() throws Exception {
         Map<String, String> parameters = new LinkedHashMap<>(Map.of(
                 "work_mem", "5kB",
                 "maintenance_work_mem", "65537kB",
@@ -152,10 +156,10 @@ class ConfigurationIT {
         parameters.put("a = 1\nport", "7");
         PostgresSettings settings = settings(parameters, Map.of("custom_conf", "not-there.conf"));
         node.postgres.applyConfiguration(settings, LONG);
-        await("reloaded", () -> node.ask("SHOW work_mem").equals("64kB"));
+        await("reloaded", () -> node.query("SHOW work_mem").equals("64kB"));
         assertThat(node.view().configuration()).contains(settings.fingerprint());
-        assertThat(node.ask("SHOW maintenance_work_mem")).isEqualTo("65537kB");
-        assertThat(node.ask("SHOW checkpoint_timeout")).isEqualTo("1d");
+        assertThat(node.query("SHOW maintenance_work_mem")).isEqualTo("65537kB");
+        assertThat(node.query("SHOW checkpoint_timeout")).isEqualTo("1d");
         assertThat(lines())
                 .contains(
                         "Value=5kB of parameter=work_mem is too low, increasing to 64kB",
@@ -177,16 +181,16 @@ class ConfigurationIT {
                 .contains("No PostgreSQL configuration items changed, nothing to reload.")
                 .noneMatch(line -> line.contains("parameter"));
         restartWith(settings);
-        assertThat(node.ask("SHOW max_connections")).isEqualTo("100");
+        assertThat(node.query("SHOW max_connections")).isEqualTo("100");
         assertThat(node.view().pendingRestart()).isEmpty();
     }
 
     @Test
-    void whatWaitsForARestartIsToldInHumanUnits() throws Exception {
+    void pendingRestartValuesAreReportedWithUnits() throws Exception {
         restartWith(PostgresSettings.NONE);
         PostgresSettings settings = settings(Map.of("max_connections", "150", "wal_buffers", "2048kB"), Map.of());
         node.postgres.applyConfiguration(settings, LONG);
-        String before = node.ask("SHOW wal_buffers");
+        String before = node.query("SHOW wal_buffers");
         await("noticed", () -> node.view().pendingRestart().size() == 2);
         assertThat(node.view().pendingRestart())
                 .isEqualTo(Map.of(
@@ -204,14 +208,14 @@ class ConfigurationIT {
                 .contains("Changed max_logical_replication_workers from '4' to '5' (restart might be required)");
 
         restartWith(settings);
-        assertThat(node.ask("SHOW max_connections")).isEqualTo("150");
+        assertThat(node.query("SHOW max_connections")).isEqualTo("150");
         assertThat(node.view().pendingRestart()).isEmpty();
         node.sql("ALTER SYSTEM RESET ALL");
 
-        // A standby needs at least its primary's value, whatever is configured.
+        // A standby must start with at least the primary's max_connections, even if a lower value is configured.
         node.postgres.stop(StopMode.FAST, LONG);
         node.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
-        assertThat(node.ask("SHOW max_connections")).isEqualTo("150");
+        assertThat(node.query("SHOW max_connections")).isEqualTo("150");
         assertThat(node.view().pendingRestart()).containsEntry("max_connections", new PendingRestart("150", "100"));
         assertThat(lines())
                 .contains("max_connections value in pg_controldata: 150, in the global configuration: 100."
@@ -220,7 +224,7 @@ class ConfigurationIT {
     }
 
     @Test
-    void theFilesFollowTheRole() throws Exception {
+    void appliesRoleSpecificConfiguration() throws Exception {
         PostgresSettings settings = settings(
                 Map.of("work_mem", "1MB"),
                 Map.of(
@@ -233,8 +237,8 @@ class ConfigurationIT {
                         "recovery_conf", Map.of("recovery_min_apply_delay", "soon", "restore_command", "false")));
         node.postgres.stop(StopMode.FAST, LONG);
         node.postgres.startReplica(settings, Optional.empty(), LONG);
-        assertThat(node.ask("SHOW work_mem")).isEqualTo("3MB");
-        assertThat(node.ask("SHOW restore_command")).isEqualTo("false");
+        assertThat(node.query("SHOW work_mem")).isEqualTo("3MB");
+        assertThat(node.query("SHOW restore_command")).isEqualTo("false");
         assertThat(configDir.resolve("pg_hba.conf")).content().contains("# of replicas");
         assertThat(configDir.resolve("pg_ident.conf")).content().contains("of_all me you");
         assertThat(node.view().configuration()).contains(settings.fingerprint());
@@ -244,7 +248,7 @@ class ConfigurationIT {
         assertThat(promoted.isPrimary()).isTrue();
         assertThat(promoted.configuration()).as("to be applied again").isEmpty();
         node.postgres.applyConfiguration(settings, LONG);
-        await("reloaded", () -> node.ask("SHOW work_mem").equals("2MB"));
+        await("reloaded", () -> node.query("SHOW work_mem").equals("2MB"));
         assertThat(node.view().configuration()).contains(settings.fingerprint());
         assertThat(configDir.resolve("pg_hba.conf")).content().contains("# of the primary");
         assertThat(lines())

@@ -30,44 +30,50 @@ import org.pgregent.pg.process.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The guard on a real PostgreSQL. */
+/** Tests the guard, the process that kills PostgreSQL when the lease expires, with a real server. */
 class GuardIT {
 
     private static final Logger LOG = LoggerFactory.getLogger(GuardIT.class);
 
     /**
-     * The guard sends SIGKILL when half of this is left. It is long, because on a busy machine any process may be delayed for
-     * seconds.
+     * The guard starts to terminate PostgreSQL this long before the deadline, and sends SIGKILL after half of this
+     * time. The margin is long because a busy machine may delay any process for seconds.
      */
     private static final Duration MARGIN = Duration.ofSeconds(15);
 
-    /** The time between two deadlines, short enough that the guard kills nothing meanwhile. */
+    /**
+     * How long a test has to renew or cancel the guard's deadline. After this time, the guard starts to terminate
+     * PostgreSQL.
+     */
     private static final Duration RENEWAL = Duration.ofSeconds(10);
 
-    /** For tests that do not measure the kill, but need the deadline to pass. */
+    /**
+     * A short time between the guard's first signal to PostgreSQL and its deadline, for tests that only need the
+     * deadline to pass and do not check the timing.
+     */
     private static final Duration BRIEF = Duration.ofSeconds(1);
 
     private static final BootClock CLOCK = new BootClock();
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgFixture node;
 
     @BeforeEach
     void makeNode() throws Exception {
-        node = new PgFixture(folder, "a");
+        node = new PgFixture(tempDir, "a");
     }
 
     @AfterEach
     void removeNode() throws Exception {
         node.close();
-        await("no guard is left", () -> guards(folder) == 0);
+        await("no guard is left", () -> guards(tempDir) == 0);
     }
 
-    private static long guards(Path folder) {
+    private static long guards(Path tempDir) {
         return ProcFs.all().stream()
-                .filter(stat -> ProcFs.title(stat.pid()).contains("guard.sh " + folder))
+                .filter(stat -> ProcFs.title(stat.pid()).contains("guard.sh " + tempDir))
                 .count();
     }
 
@@ -76,7 +82,7 @@ class GuardIT {
     }
 
     private Path guardFile(String name) {
-        return node.config.folders().stateDir().resolve("guard").resolve(name);
+        return node.config.directories().stateDir().resolve("guard").resolve(name);
     }
 
     private long guardPid() throws Exception {
@@ -87,10 +93,13 @@ class GuardIT {
         assertThat(node.guard.arm(deadline, MARGIN, LONG)).isTrue();
     }
 
-    /** Checks the time in the guard's log, because this process may see the end later. */
-    private void killedBy(long deadline) throws Exception {
+    /**
+     * Asserts that the guard killed PostgreSQL by the deadline. Takes the time from the guard's log, because the test
+     * process may notice the exit later.
+     */
+    private void assertKilledBy(long deadline) throws Exception {
         long millis = deadline / 1_000_000;
-        Pattern word = Pattern.compile("deadline " + millis + ":.*; none lives at (\\d+)");
+        Pattern word = Pattern.compile("deadline " + millis + ":.*; all server processes gone at (\\d+)");
         AtomicLong ended = new AtomicLong();
         await("the guard's word that PostgreSQL is gone", () -> {
             Matcher found = word.matcher(Files.readString(guardFile("guard.log")));
@@ -99,22 +108,25 @@ class GuardIT {
             }
             return ended.get() != 0;
         });
-        assertThat(node.living()).isEmpty();
+        assertThat(node.serverProcesses()).isEmpty();
         assertThat(ended.get())
                 .as("left alone until D - G, and nothing lives at D")
                 .isBetween(millis - MARGIN.toMillis(), millis);
     }
 
-    /** Lets a deadline pass. From then on the guard kills every server of this folder at once. */
+    /**
+     * Gives the guard process a near deadline for killing PostgreSQL, and waits until it has passed. From then on, the
+     * guard immediately kills any server in this data directory.
+     */
     private void letADeadlinePass() throws Exception {
         long deadline = in(BRIEF.plusSeconds(1));
         assertThat(node.guard.arm(deadline, BRIEF, LONG)).isTrue();
-        await("PostgreSQL is gone", () -> node.living().isEmpty());
+        await("PostgreSQL is gone", () -> node.serverProcesses().isEmpty());
         await("the deadline has passed", () -> CLOCK.monotonicNanos() > deadline);
     }
 
     @Test
-    void killsAtTheDeadlineAndTellsItsState() throws Exception {
+    void killsAtTheDeadlineAndReportsItsState() throws Exception {
         assertThat(node.guard.observe()).isEqualTo(GuardView.ABSENT);
         assertThat(node.guard.arm(in(LONG), MARGIN, LONG)).as("without a guard").isFalse();
         node.primary();
@@ -130,8 +142,9 @@ class GuardIT {
                 .as("an earlier one, of a shorter lease")
                 .isTrue();
         assertThat(node.guard.observe().deadlineNanos()).contains(earlier);
-        killedBy(earlier);
-        // Backends end at once on SIGQUIT, so the second half of the margin was not needed.
+        assertKilledBy(earlier);
+        // pg_control must show a crashed primary, because the guard terminates PostgreSQL without a shutdown
+        // checkpoint.
         assertThat(node.view().control().orElseThrow().crashedAsPrimary()).isTrue();
     }
 
@@ -150,7 +163,7 @@ class GuardIT {
             node.guard.ensure(LONG);
             long deadline = in(MARGIN.plusSeconds(2));
             arm(deadline);
-            killedBy(deadline);
+            assertKilledBy(deadline);
         } finally {
             for (Connection client : clients) {
                 client.abort(Runnable::run);
@@ -159,7 +172,7 @@ class GuardIT {
     }
 
     @Test
-    void killsAndTakesItsTurnUnderLoad() throws Exception {
+    void killsInTimeUnderCpuLoad() throws Exception {
         node.primary();
         List<Process> load = new ArrayList<>();
         List<Connection> clients = new ArrayList<>();
@@ -173,7 +186,7 @@ class GuardIT {
             node.guard.ensure(LONG);
             long deadline = in(MARGIN.plusSeconds(3));
             arm(deadline);
-            killedBy(deadline);
+            assertKilledBy(deadline);
         } finally {
             load.forEach(Process::destroyForcibly);
             for (Connection client : clients) {
@@ -190,48 +203,50 @@ class GuardIT {
         long renewed = in(MARGIN.plus(RENEWAL));
         arm(renewed);
         arm(in(Duration.ofMinutes(5)));
-        livesPastTheKillOf(renewed, postmaster);
+        assertSurvivesDeadline(renewed, postmaster);
 
         long disarmed = in(MARGIN.plus(RENEWAL));
         arm(disarmed);
         assertThat(node.guard.disarm(LONG)).isTrue();
         assertThat(node.guard.observe()).isEqualTo(new GuardView(true, java.util.Optional.empty()));
-        livesPastTheKillOf(disarmed, postmaster);
+        assertSurvivesDeadline(disarmed, postmaster);
 
         long obeyed = in(MARGIN.plusSeconds(2));
         arm(obeyed);
-        killedBy(obeyed);
+        assertKilledBy(obeyed);
     }
 
-    private void livesPastTheKillOf(long deadline, long postmaster) throws Exception {
+    private void assertSurvivesDeadline(long deadline, long postmaster) throws Exception {
         long kill = deadline - MARGIN.toNanos();
         await(
                 "it would be dead",
                 () -> CLOCK.monotonicNanos() > kill + Duration.ofSeconds(2).toNanos());
-        assertThat(node.ask("SELECT 1")).isEqualTo("1");
+        assertThat(node.query("SELECT 1")).isEqualTo("1");
         assertThat(node.postmasterPid()).isEqualTo(postmaster);
     }
 
     @Test
-    void keepsKillingWhatIsStartedPastTheDeadlineUntilItIsToldOtherwise() throws Exception {
+    void killsServersStartedAfterTheDeadlineUntilRearmed() throws Exception {
         node.primary();
         node.guard.ensure(LONG);
         ProcFs.Stat first = ProcFs.stat(node.postmasterPid()).orElseThrow();
         letADeadlinePass();
-        // Until then PostgreSQL would take the zombie for the living owner of its lock file.
+        // Wait until the killed postmaster is reaped. Before that, a new server would take the zombie for the live
+        // owner of postmaster.pid and refuse to start.
         await("it is reaped", () -> ProcFs.stat(first.pid()).isEmpty());
         for (int i = 0; i < 2; i++) {
             long started = CLOCK.monotonicNanos();
-            Process byHand = startByHand();
-            assertThat(byHand.waitFor(LONG.toSeconds(), TimeUnit.SECONDS))
+            Process manualServer = startManually();
+            assertThat(manualServer.waitFor(LONG.toSeconds(), TimeUnit.SECONDS))
                     .as("it ended")
                     .isTrue();
-            // If the guard kills the startup process first, the postmaster may exit with 1 before it is killed itself.
-            String said = Files.readString(folder.resolve("by-hand.log"));
-            assertThat(byHand.exitValue() == 128 + 9 || said.contains("terminated by signal 9"))
-                    .as("exit code %d after a kill: %s", byHand.exitValue(), said)
+            // Accept two signs that the guard killed the server: the postmaster died of SIGKILL, or it logged that its
+            // startup process did and then exited by itself.
+            String output = Files.readString(tempDir.resolve("by-hand.log"));
+            assertThat(manualServer.exitValue() == 128 + 9 || output.contains("terminated by signal 9"))
+                    .as("exit code %d after a kill: %s", manualServer.exitValue(), output)
                     .isTrue();
-            await("nothing of it lives", () -> node.living().isEmpty());
+            await("nothing of it lives", () -> node.serverProcesses().isEmpty());
             LOG.info(
                     "MEASURED new postmaster dead {} ms after its start",
                     (CLOCK.monotonicNanos() - started) / 1_000_000);
@@ -239,10 +254,10 @@ class GuardIT {
         arm(in(Duration.ofMinutes(5)));
         node.postgres.startPrimary(PostgresSettings.NONE, LONG);
         Thread.sleep(1500);
-        assertThat(node.ask("SELECT 1")).isEqualTo("1");
+        assertThat(node.query("SELECT 1")).isEqualTo("1");
     }
 
-    private Process startByHand() throws Exception {
+    private Process startManually() throws Exception {
         Path bin = PgFixture.PROGRAMS.find("postgres");
         return new ProcessBuilder(
                         "setsid",
@@ -251,16 +266,16 @@ class GuardIT {
                         node.dataDir().toString(),
                         "--port=" + node.config.network().port())
                 .redirectErrorStream(true)
-                .redirectOutput(folder.resolve("by-hand.log").toFile())
+                .redirectOutput(tempDir.resolve("by-hand.log").toFile())
                 .start();
     }
 
     /**
-     * The guard finds the processes by their working directory, even if it was renamed. PostgreSQL itself would notice the change
-     * within a minute.
+     * The guard finds the server processes by their working directory, even after it was renamed. PostgreSQL itself
+     * would take up to a minute to notice the rename.
      */
     @Test
-    void killsAlsoAfterTheDataFolderWasMoved() throws Exception {
+    void killsAfterTheDataDirectoryWasMoved() throws Exception {
         node.primary();
         ProcFs.Stat postmaster = ProcFs.stat(node.postmasterPid()).orElseThrow();
         node.guard.ensure(LONG);
@@ -270,22 +285,22 @@ class GuardIT {
         try {
             await("PostgreSQL is gone", () -> !ProcFs.isAlive(postmaster));
             await("the guard has said so", () -> Files.readString(guardFile("guard.log"))
-                    .contains("none lives"));
+                    .contains("all server processes gone"));
         } finally {
             Files.move(elsewhere, node.dataDir());
         }
     }
 
-    /** A guard belongs to one data folder. Another folder gets its own. */
+    /** A guard is bound to one data directory, so an agent with another data directory starts a new guard. */
     @Test
-    void aGuardOfAnotherFolderIsNotTakenOver() throws Exception {
-        // Without a data folder the guard would end by itself.
+    void aGuardOfAnotherDataDirectoryIsNotTakenOver() throws Exception {
+        // Create the data directory, because the guard process exits if it does not exist.
         Files.createDirectories(node.dataDir());
         node.guard.ensure(LONG);
         node.guard.arm(in(Duration.ofMinutes(5)), MARGIN, LONG);
         long pid = guardPid();
         node.guard.close();
-        Files.writeString(guardFile("guarded"), folder.resolve("other") + "\n");
+        Files.writeString(guardFile("guarded"), tempDir.resolve("other") + "\n");
         try (GuardProcess next = new GuardProcess(node.config)) {
             assertThat(next.ensure(LONG)).isTrue();
             assertThat(guardPid()).isNotEqualTo(pid);
@@ -303,7 +318,7 @@ class GuardIT {
         long deadline = in(Duration.ofMinutes(5));
         node.guard.arm(deadline, MARGIN, LONG);
         long pid = guardPid();
-        // The guard's answer to a command of the former agent, which that agent did not read.
+        // Make the guard send replies that the previous agent never reads.
         Files.writeString(guardFile("commands"), "ping 7\nnonsense\n", StandardOpenOption.WRITE);
         node.guard.close();
         try (GuardProcess next = new GuardProcess(node.config)) {
@@ -315,7 +330,7 @@ class GuardIT {
     }
 
     @Test
-    void survivesFriendlySignalsWhileArmedAndIsReplacedOnceDead() throws Exception {
+    void ignoresCatchableSignalsWhileArmedAndIsReplacedOnceDead() throws Exception {
         node.guard.ensure(LONG);
         node.guard.arm(in(Duration.ofMinutes(5)), MARGIN, LONG);
         for (String name : List.of("HUP", "INT", "TERM", "QUIT", "PIPE")) {
@@ -333,7 +348,8 @@ class GuardIT {
         assertThat(node.guard.observe()).as("a stopped guard guards nothing").isEqualTo(GuardView.ABSENT);
         assertThat(node.guard.arm(in(Duration.ofMinutes(7)), MARGIN, Duration.ofMillis(300)))
                 .isFalse();
-        // Half of this time is spent on waiting for the stopped guard.
+        // The timeout is generous, because ensure() waits half of it for the suspended guard process before it starts a
+        // new one.
         assertThat(node.guard.ensure(Duration.ofSeconds(30))).isTrue();
         long second = guardPid();
         assertThat(second).isNotEqualTo(first);
@@ -348,7 +364,7 @@ class GuardIT {
     }
 
     @Test
-    void quitLeavesNothing() throws Exception {
+    void quitRemovesTheProcessAndItsFiles() throws Exception {
         node.guard.ensure(LONG);
         long pid = guardPid();
         node.guard.quit(LONG);
@@ -364,24 +380,24 @@ class GuardIT {
     void leavesOtherProcessesAlone() throws Exception {
         node.primary();
         node.guard.ensure(LONG);
-        // Three processes that must survive: one works in the folder but is no server, one has the server's name but
-        // works elsewhere, and one is the server of another folder.
+        // Three processes must survive: a non-server process in the data directory, a process named postgres in another
+        // directory, and the server of another data directory.
         Process visitor = new ProcessBuilder("sleep", "600")
                 .directory(node.dataDir().toFile())
                 .start();
-        Path lookalike = Files.copy(Path.of("/bin/sleep"), folder.resolve("postgres"));
+        Path lookalike = Files.copy(Path.of("/bin/sleep"), tempDir.resolve("postgres"));
         Process namesake = new ProcessBuilder(lookalike.toString(), "600")
-                .directory(folder.toFile())
+                .directory(tempDir.toFile())
                 .start();
-        try (PgFixture other = new PgFixture(folder, "b")) {
+        try (PgFixture other = new PgFixture(tempDir, "b")) {
             other.primary();
             letADeadlinePass();
-            // Another process now has the pid of the dead postmaster.
+            // Simulate PID reuse: postmaster.pid now refers to an unrelated process.
             Files.writeString(node.dataDir().resolve("postmaster.pid"), namesake.pid() + "\n");
             Thread.sleep(1500);
             assertThat(visitor.isAlive()).isTrue();
             assertThat(namesake.isAlive()).isTrue();
-            assertThat(other.ask("SELECT 1")).isEqualTo("1");
+            assertThat(other.query("SELECT 1")).isEqualTo("1");
             Files.delete(node.dataDir().resolve("postmaster.pid"));
         } finally {
             visitor.destroyForcibly();
@@ -389,9 +405,12 @@ class GuardIT {
         }
     }
 
-    /** A smart shutdown lets sessions go on committing, although postmaster.pid says "stopping". */
+    /**
+     * The guard must kill a server in a smart shutdown, because open sessions can still commit although postmaster.pid
+     * says "stopping".
+     */
     @Test
-    void doesNotSpareAShutdownWhileASessionLives() throws Exception {
+    void killsDuringASmartShutdownWithAnOpenSession() throws Exception {
         node.primary();
         node.sql("CREATE ROLE checkpointer LOGIN PASSWORD 'x'");
         node.guard.ensure(LONG);
@@ -408,34 +427,43 @@ class GuardIT {
         }
     }
 
-    /** After a crash the server has the same few processes as in a shutdown checkpoint, but it is going to accept writes again. */
+    /**
+     * The guard spares a server that is writing its shutdown checkpoint, which it recognizes because little more than
+     * the postmaster and the checkpointer is left. A server that is restarting after a backend crash can have the same
+     * processes, but will accept writes again, so the guard must kill it.
+     */
     @Test
-    void doesNotSpareAServerThatRestartsAfterACrash() throws Exception {
+    void killsAServerThatRestartsAfterACrash() throws Exception {
         node.primary();
         node.guard.ensure(LONG);
         String pidOf = "SELECT pid FROM pg_stat_activity WHERE backend_type = '%s'";
-        long checkpointer = Long.parseLong(node.ask(pidOf.formatted("checkpointer")));
-        long walWriter = Long.parseLong(node.ask(pidOf.formatted("walwriter")));
+        long checkpointer = Long.parseLong(node.query(pidOf.formatted("checkpointer")));
+        long walWriter = Long.parseLong(node.query(pidOf.formatted("walwriter")));
         signal("STOP", checkpointer);
         signal("KILL", walWriter);
-        await("only postmaster and checkpointer are left", () -> node.living().size() <= 2);
+        await(
+                "only postmaster and checkpointer are left",
+                () -> node.serverProcesses().size() <= 2);
         assertThat(node.guard.arm(in(Duration.ZERO), BRIEF, LONG)).isTrue();
-        await("PostgreSQL is gone", () -> node.living().isEmpty());
+        await("PostgreSQL is gone", () -> node.serverProcesses().isEmpty());
         assertThat(Files.readString(guardFile("guard.log"))).doesNotContain("may finish");
     }
 
-    /** A frozen agent may still start a server, however long ago the deadline was. */
+    /**
+     * The guard process must not exit while its agent is alive, because a frozen agent may resume and start PostgreSQL
+     * long after the lease has expired.
+     */
     @Test
-    void staysLongAfterTheDeadlineWhileItsAgentLivesAndReportsKillsToTheSystemLog() throws Exception {
+    void keepsRunningWhileItsAgentIsAliveAndLogsKillsToSyslog() throws Exception {
         node.primary();
         node.guard.ensure(LONG);
         node.guard.quit(LONG);
-        Path systemLog = folder.resolve("syslog");
-        Path logger = Files.writeString(folder.resolve("logger"), "#!/bin/sh\necho \"$*\" >>" + systemLog);
+        Path systemLog = tempDir.resolve("syslog");
+        Path logger = Files.writeString(tempDir.resolve("logger"), "#!/bin/sh\necho \"$*\" >>" + systemLog);
         assertThat(logger.toFile().setExecutable(true)).isTrue();
-        // The minute is shortened to a tenth of a second.
+        // Run a copy of guard.sh that waits only 100 ms instead of 60 s before it considers exiting.
         Path script = Files.writeString(
-                folder.resolve("guard.sh"),
+                tempDir.resolve("guard.sh"),
                 Files.readString(guardFile("guard.sh")).replace("60000", "100"));
         ProcessBuilder builder = new ProcessBuilder(
                 "bash",
@@ -443,7 +471,7 @@ class GuardIT {
                 guardFile("").toString(),
                 node.dataDir().toString(),
                 "postgres");
-        builder.environment().merge("PATH", folder.toString(), (path, first) -> first + ":" + path);
+        builder.environment().merge("PATH", tempDir.toString(), (path, first) -> first + ":" + path);
         Process guard = builder.start();
         await("the guard has started", () -> Files.exists(guardFile("pid")));
         node.guard.ensure(LONG);
@@ -460,7 +488,7 @@ class GuardIT {
     }
 
     @Test
-    void isSmall() throws Exception {
+    void usesLittleMemory() throws Exception {
         node.guard.ensure(LONG);
         node.guard.arm(in(Duration.ofMinutes(5)), MARGIN, LONG);
         long before = cpuTicks();

@@ -22,13 +22,13 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.pg.process.ProcFs;
 
-/** The real guard, with a pipe in the place of the hardware watchdog. */
+/** Tests how the guard process drives the watchdog. A pipe stands in for the watchdog device. */
 class GuardWatchdogIT {
 
     private static final BootClock CLOCK = new BootClock();
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgConfig config;
     private WatchdogPipe device;
@@ -36,13 +36,13 @@ class GuardWatchdogIT {
 
     @BeforeEach
     void start() throws Exception {
-        config = PgFixture.config(folder, "a", 5432, PgFixture.USERS);
-        device = new WatchdogPipe(folder.resolve("a * device"));
+        config = PgFixture.config(tempDir, "a", 5432, PgFixture.USERS);
+        device = new WatchdogPipe(tempDir.resolve("a * device"));
         newAgent();
     }
 
     @AfterEach
-    void end() throws Exception {
+    void tearDown() throws Exception {
         guard.quit(LONG);
         device.close();
     }
@@ -55,7 +55,7 @@ class GuardWatchdogIT {
 
     private void use(Mode mode, Path path, int safetyMargin, boolean testing) {
         guard.use(new WatchdogConfig(mode, path, safetyMargin, testing));
-        guard.onPass(ttl(30), true);
+        guard.onCycle(ttl(30), true);
     }
 
     private static Settings ttl(int seconds) {
@@ -71,12 +71,13 @@ class GuardWatchdogIT {
         arm(600, 2);
     }
 
-    private Path guardFolder() {
-        return config.folders().stateDir().resolve("guard");
+    private Path guardDirectory() {
+        return config.directories().stateDir().resolve("guard");
     }
 
     private void killGuard() throws Exception {
-        long pid = Long.parseLong(Files.readString(guardFolder().resolve("pid")).split(" ")[0]);
+        long pid =
+                Long.parseLong(Files.readString(guardDirectory().resolve("pid")).split(" ")[0]);
         ProcessHandle.of(pid).orElseThrow().destroyForcibly();
         await("the guard is gone", () -> !guard.observe().alive());
     }
@@ -86,7 +87,7 @@ class GuardWatchdogIT {
         assertThat(device.written()).isEmpty();
         arm();
         arm(601, 2);
-        guard.onPass(ttl(40), true);
+        guard.onCycle(ttl(40), true);
         arm();
         assertThat(guard.disarm(LONG)).isTrue();
         use(Mode.AUTOMATIC, device.path(), -1, true);
@@ -97,12 +98,13 @@ class GuardWatchdogIT {
     }
 
     @Test
-    void theLastKeepaliveLetsTheResetComeByAnEarlierDeadline() throws Exception {
-        guard.onPass(ttl(500), true);
+    void anEarlierDeadlineShortensTheTimeoutAndStopsKeepalives() throws Exception {
+        guard.onCycle(ttl(500), true);
         arm();
         arm(200, 4);
         assertThat(device.written()).matches("\\[495]1+\\[1\\d\\d]1*");
-        // The timeout is rounded down to whole seconds, so there is room for keepalives for less than a second.
+        // The guard may send watchdog keepalives for up to one more second, because the watchdog timeout was rounded
+        // down to whole seconds. Wait until they have stopped.
         Thread.sleep(1000);
         assertThat(guard.ensure(LONG)).isTrue();
         String last = device.written();
@@ -130,8 +132,8 @@ class GuardWatchdogIT {
         guard.close();
         newAgent();
         assertThat(device.written()).as("PostgreSQL may take writes").matches("\\[25]1+\\[25]1+");
-        guard.onPass(ttl(30), false);
-        guard.onPass(ttl(30), false);
+        guard.onCycle(ttl(30), false);
+        guard.onCycle(ttl(30), false);
         assertThat(device.written()).endsWith("1V");
     }
 
@@ -143,8 +145,8 @@ class GuardWatchdogIT {
     }
 
     @Test
-    void theDeviceGoesOnIfTheGuardHadToEndPostgres() throws Exception {
-        Path program = Files.createSymbolicLink(folder.resolve("postgres"), Path.of("/bin/sleep"));
+    void theDeviceKeepsRunningIfTheGuardHadToKillPostgres() throws Exception {
+        Path program = Files.createSymbolicLink(tempDir.resolve("postgres"), Path.of("/bin/sleep"));
         Process server = new ProcessBuilder("bash", "-c", "trap '' QUIT; exec \"$0\" 600", program.toString())
                 .directory(Files.createDirectories(config.dataDir()).toFile())
                 .start();
@@ -165,34 +167,34 @@ class GuardWatchdogIT {
     @ParameterizedTest
     @EnumSource(names = {"AUTOMATIC", "REQUIRED"})
     void anUnusableDeviceIsAFailureOnlyIfItIsRequired(Mode mode) {
-        use(mode, folder.resolve("missing"), 5, true);
+        use(mode, tempDir.resolve("missing"), 5, true);
         assertThat(guard.observe().watchdogFailed()).isEqualTo(mode == Mode.REQUIRED);
         use(mode, device.path(), 21, true);
         assertThat(guard.observe().watchdogFailed()).as("below loop_wait").isEqualTo(mode == Mode.REQUIRED);
         use(mode, device.path(), 5, false);
         assertThat(guard.observe().watchdogFailed()).isFalse();
         arm();
-        guard.onPass(ttl(30), true);
+        guard.onCycle(ttl(30), true);
         assertThat(guard.observe().watchdogFailed()).as("a pipe has no ioctl").isEqualTo(mode == Mode.REQUIRED);
         assertThat(guard.observe().isArmed()).isTrue();
     }
 
     @Test
-    void aGuardThatKnowsNoWatchdogIsReplaced() throws Exception {
+    void aGuardWithoutWatchdogSupportIsReplaced() throws Exception {
         guard.quit(LONG);
-        // Older versions read only the first four words of a command.
-        String script =
-                Files.readString(guardFolder().resolve("guard.sh")).replace("obey() {", "obey() { set -- \"${@:1:4}\"");
+        // Simulate an older guard version, which reads only the first four fields of a command.
+        String script = Files.readString(guardDirectory().resolve("guard.sh"))
+                .replace("obey() {", "obey() { set -- \"${@:1:4}\"");
         Process older = new ProcessBuilder(
                         "bash",
                         "-c",
                         script,
                         "guard.sh",
-                        guardFolder().toString(),
+                        guardDirectory().toString(),
                         config.dataDir().toString(),
                         "postgres")
                 .start();
-        await("the older guard", () -> Files.exists(guardFolder().resolve("pid")));
+        await("the older guard", () -> Files.exists(guardDirectory().resolve("pid")));
         newAgent();
         assertThat(older.isAlive()).isTrue();
         arm();

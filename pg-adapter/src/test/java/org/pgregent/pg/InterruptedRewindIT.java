@@ -22,25 +22,25 @@ import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 
-/** If pg_rewind is killed half-way, the data folder is inconsistent and must not be started. */
+/** If pg_rewind is killed midway, the data directory is inconsistent and PostgreSQL must not be started on it. */
 @Tag("long")
 class InterruptedRewindIT {
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgFixture a;
     private PgFixture b;
 
     @BeforeEach
     void makeADivergedNode() throws Exception {
-        a = new PgFixture(folder, "a");
-        b = new PgFixture(folder, "b");
+        a = new PgFixture(tempDir, "a");
+        b = new PgFixture(tempDir, "b");
         a.primary();
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
-        a.keepSlotFor(b);
+        a.createSlotFor(b);
         b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         await("streaming", () -> b.view().isStreaming());
@@ -48,7 +48,7 @@ class InterruptedRewindIT {
         a.sql("INSERT INTO t VALUES (666)");
         b.sql("INSERT INTO t VALUES (2)");
         a.postgres.stop(StopMode.FAST, LONG);
-        b.keepSlotFor(a);
+        b.createSlotFor(a);
     }
 
     @AfterEach
@@ -58,8 +58,8 @@ class InterruptedRewindIT {
     }
 
     @Test
-    void aHalfRewoundFolderIsNotStartedAndIsRewoundAgain() throws Exception {
-        Path script = folder.resolve("killed_rewind");
+    void aHalfRewoundDataDirectoryIsNotStartedAndIsRewoundAgain() throws Exception {
+        Path script = tempDir.resolve("killed_rewind");
         Files.writeString(script, "#!/bin/sh\necho \"$@\" >\"$0.arguments\"\nkill -9 $$\n");
         Files.setPosixFilePermissions(script, PosixFilePermissions.fromString("rwx------"));
         try (PgPostgres interrupted =
@@ -69,7 +69,7 @@ class InterruptedRewindIT {
             assertThatThrownBy(() -> interrupted.rewindFrom(restoring, b.upstream(), LONG))
                     .hasMessageContaining("is damaged")
                     .hasMessageContaining("regentctl reinit");
-            assertThat(folder.resolve("killed_rewind.arguments"))
+            assertThat(tempDir.resolve("killed_rewind.arguments"))
                     .as("WAL that a former primary has no more comes from the archive")
                     .content()
                     .contains("--restore-target-wal");
@@ -89,14 +89,14 @@ class InterruptedRewindIT {
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
 
         await("streaming", () -> a.view().isStreaming());
-        await("the leader's rows", () -> a.ask("SELECT string_agg(x::text, ',' ORDER BY x) FROM t")
+        await("the leader's rows", () -> a.query("SELECT string_agg(x::text, ',' ORDER BY x) FROM t")
                 .equals("1,2"));
     }
 
     @Test
-    void aFinishedRewindWithALeftoverNoteIsStarted() throws Exception {
+    void aLeftoverMarkerOfAFinishedRewindDoesNotPreventAStart() throws Exception {
         a.postgres.rewindFrom(PostgresSettings.NONE, b.upstream(), LONG);
-        new DataFolder(a.dataDir(), a.config.folders().stateDir()).beginRewinding();
+        new DataDirectory(a.dataDir(), a.config.directories().stateDir()).beginRewinding();
 
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
 
@@ -111,6 +111,6 @@ class InterruptedRewindIT {
                 .hasMessageStartingWith("pg_rewind failed");
 
         a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
-        assertThat(a.ask("SELECT max(x) FROM t")).isEqualTo("666");
+        assertThat(a.query("SELECT max(x) FROM t")).isEqualTo("666");
     }
 }

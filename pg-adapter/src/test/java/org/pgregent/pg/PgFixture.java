@@ -29,7 +29,7 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Authentication;
 import org.pgregent.pg.config.PgConfig.Bootstrap;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.pg.config.PgConfig.Folders;
+import org.pgregent.pg.config.PgConfig.Directories;
 import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.config.PgConfig.Network;
 import org.pgregent.pg.process.Deadline;
@@ -37,7 +37,7 @@ import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.ServerProcesses;
 
-/** A node with its own folders and a free port. */
+/** A PostgreSQL node for tests, with its own directories and a free port. */
 public final class PgFixture implements AutoCloseable {
 
     public static final Duration LONG = Duration.ofSeconds(120);
@@ -46,7 +46,7 @@ public final class PgFixture implements AutoCloseable {
             new Credentials("replicator", Optional.of("rep:l\\ica"), Map.of()),
             new Credentials("rewinder", Optional.of("rew'ind"), Map.of()));
 
-    /** The programs of the PostgreSQL version under test. */
+    /** The binaries of the PostgreSQL version under test. */
     static final Programs PROGRAMS = new Programs(Optional.of(TestedPostgres.binDir()), Map.of());
 
     public final PgConfig config;
@@ -73,7 +73,7 @@ public final class PgFixture implements AutoCloseable {
                 "it's a scope",
                 new NodeName(name),
                 new Network(List.of("127.0.0.1"), port, new HostPort("127.0.0.1", port)),
-                new Folders(
+                new Directories(
                         folder.resolve("data"),
                         folder.resolve("data"),
                         folder.resolve("state"),
@@ -91,33 +91,36 @@ public final class PgFixture implements AutoCloseable {
                 Optional.empty());
     }
 
-    /** The same node with some programs replaced. */
+    /** Returns a copy of the configuration that uses other executables for the given PostgreSQL programs. */
     public static PgConfig withPrograms(PgConfig c, Map<String, String> names) {
-        Folders f = c.folders();
+        Directories f = c.directories();
         return with(
-                c, new Folders(f.dataDir(), f.configDir(), f.stateDir(), f.binDir(), names, f.pgpass(), f.confName()));
+                c,
+                new Directories(f.dataDir(), f.configDir(), f.stateDir(), f.binDir(), names, f.pgpass(), f.confName()));
     }
 
-    /** The same node with its configuration files in another folder. */
+    /** Returns a copy of the configuration with another directory and base name for the configuration files. */
     static PgConfig withConfigDir(PgConfig c, Path configDir, String confName) {
-        Folders f = c.folders();
+        Directories f = c.directories();
         return with(
-                c, new Folders(f.dataDir(), configDir, f.stateDir(), f.binDir(), f.binNames(), f.pgpass(), confName));
+                c,
+                new Directories(f.dataDir(), configDir, f.stateDir(), f.binDir(), f.binNames(), f.pgpass(), confName));
     }
 
-    private static PgConfig with(PgConfig c, Folders folders) {
+    private static PgConfig with(PgConfig c, Directories folders) {
         return with(c, folders, c.network(), c.parameters());
     }
 
-    /** The same node, but the agent connects through a socket in this folder. */
+    /** Returns a copy of the configuration in which the agent connects through a Unix socket in the given directory. */
     static PgConfig withSocket(PgConfig c, Path folder) {
         SortedMap<String, String> parameters = new TreeMap<>(c.parameters());
         parameters.put("unix_socket_directories", folder.toString());
         Network n = c.network();
-        return with(c, c.folders(), new Network(n.listen(), n.port(), n.connect(), true, true), parameters);
+        return with(c, c.directories(), new Network(n.listen(), n.port(), n.connect(), true, true), parameters);
     }
 
-    private static PgConfig with(PgConfig c, Folders folders, Network network, SortedMap<String, String> parameters) {
+    private static PgConfig with(
+            PgConfig c, Directories folders, Network network, SortedMap<String, String> parameters) {
         return new PgConfig(
                 c.scope(),
                 c.name(),
@@ -133,14 +136,14 @@ public final class PgFixture implements AutoCloseable {
                 c.customConf());
     }
 
-    /** The same node, with this password for all users. */
+    /** Returns a copy of the configuration in which all users have the given password. */
     static PgConfig withPasswords(PgConfig c, String password) {
         Authentication users = c.authentication();
         return new PgConfig(
                 c.scope(),
                 c.name(),
                 c.network(),
-                c.folders(),
+                c.directories(),
                 new Authentication(
                         with(users.superuser(), password),
                         with(users.replication(), password),
@@ -158,13 +161,13 @@ public final class PgFixture implements AutoCloseable {
         return new Credentials(user.username(), Optional.of(password), user.options());
     }
 
-    /** The same node with these {@code pg_hba} rules. */
+    /** Returns a copy of the configuration with the given {@code pg_hba} rules. */
     public static PgConfig withRules(PgConfig c, List<String> rules) {
         return new PgConfig(
                 c.scope(),
                 c.name(),
                 c.network(),
-                c.folders(),
+                c.directories(),
                 c.authentication(),
                 c.database(),
                 c.parameters(),
@@ -175,13 +178,13 @@ public final class PgFixture implements AutoCloseable {
                 c.customConf());
     }
 
-    /** The same node with another {@code bootstrap} section. */
+    /** Returns a copy of the configuration with the given {@code bootstrap} section. */
     static PgConfig withBootstrap(PgConfig c, Bootstrap bootstrap) {
         return new PgConfig(
                 c.scope(),
                 c.name(),
                 c.network(),
-                c.folders(),
+                c.directories(),
                 c.authentication(),
                 c.database(),
                 c.parameters(),
@@ -197,14 +200,17 @@ public final class PgFixture implements AutoCloseable {
     }
 
     public PostgresView view() {
-        return look(postgres);
+        return observe(postgres);
     }
 
-    /** Repeats the query until the server answers: the agent waits only two seconds, and a busy machine may need longer. */
-    static PostgresView look(PgPostgres postgres) {
+    /**
+     * Observes the server, and retries until it responds: the adapter's probe times out after two seconds, and a busy
+     * machine may need longer.
+     */
+    static PostgresView observe(PgPostgres postgres) {
         Deadline end = Deadline.in(LONG);
         PostgresView view = postgres.observe(LONG);
-        while (view.trouble().orElse("").contains("PostgreSQL does not answer") && !end.hasPassed()) {
+        while (view.error().orElse("").contains("PostgreSQL does not answer") && !end.hasPassed()) {
             view = postgres.observe(LONG);
         }
         return view;
@@ -214,8 +220,8 @@ public final class PgFixture implements AutoCloseable {
         return new Upstream(config.name(), "127.0.0.1", config.network().port(), "postgres");
     }
 
-    /** Creates a slot for the standby, as a leader does for each member. */
-    public void keepSlotFor(PgFixture standby) throws Exception {
+    /** Creates a replication slot for the standby, as the leader does for each member. */
+    public void createSlotFor(PgFixture standby) throws Exception {
         postgres.syncSlots(new SlotPlan(List.of(standby.config.name().slotName()), List.of(), new TreeMap<>()), LONG);
     }
 
@@ -241,7 +247,7 @@ public final class PgFixture implements AutoCloseable {
         }
     }
 
-    public String ask(String text) throws SQLException {
+    public String query(String text) throws SQLException {
         try (Connection connection = connect();
                 Statement statement = connection.createStatement()) {
             return LocalSql.text(statement, text);
@@ -253,9 +259,9 @@ public final class PgFixture implements AutoCloseable {
                 Files.readAllLines(dataDir().resolve("postmaster.pid")).get(0));
     }
 
-    /** The running processes of this data folder. */
-    public List<ProcFs.Stat> living() {
-        return new ServerProcesses(dataDir(), "postgres").look().all();
+    /** Returns the running server processes of this data directory. */
+    public List<ProcFs.Stat> serverProcesses() {
+        return new ServerProcesses(dataDir(), "postgres").scan().all();
     }
 
     public static void signal(String name, long pid) throws Exception {

@@ -52,19 +52,19 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
 
-/** The adapter on a real PostgreSQL. */
+/** Tests {@link PgPostgres} with real PostgreSQL servers. */
 class PgPostgresIT {
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgFixture a;
     private PgFixture b;
 
     @BeforeEach
     void makeNodes() throws Exception {
-        a = new PgFixture(folder, "a");
-        b = new PgFixture(folder, "b");
+        a = new PgFixture(tempDir, "a");
+        b = new PgFixture(tempDir, "b");
     }
 
     @AfterEach
@@ -74,13 +74,13 @@ class PgPostgresIT {
     }
 
     private void cloneAndStart(PgFixture source, PgFixture standby) throws Exception {
-        source.keepSlotFor(standby);
+        source.createSlotFor(standby);
         standby.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(source.upstream()), LONG);
         standby.postgres.startReplica(PostgresSettings.NONE, Optional.of(source.upstream()), LONG);
         await("streaming", () -> standby.view().isStreaming());
     }
 
-    private static void copyByHand(PgFixture source, PgFixture target) throws Exception {
+    private static void takeManualBaseBackup(PgFixture source, PgFixture target) throws Exception {
         PgConfig.Credentials user = PgFixture.USERS.replication();
         ProcessBuilder builder = new ProcessBuilder(
                 PgFixture.PROGRAMS.find("pg_basebackup").toString(),
@@ -106,11 +106,11 @@ class PgPostgresIT {
     }
 
     @Test
-    void wholeLife() throws Exception {
+    void bootstrapsClonesPromotesAndRewinds() throws Exception {
         assertThat(a.view().dataDir()).isEqualTo(DataDir.EMPTY);
         a.primary();
         PostgresView view = a.view();
-        assertThat(view.trouble()).isEmpty();
+        assertThat(view.error()).isEmpty();
         assertThat(view.dataDir()).isEqualTo(DataDir.PRESENT);
         assertThat(view.process()).isEqualTo(Process.RUNNING);
         assertThat(view.role()).contains(Role.PRIMARY);
@@ -119,14 +119,14 @@ class PgPostgresIT {
         assertThat(view.control().get().rewindable()).isTrue();
         assertThat(view.configuration()).contains(PostgresSettings.NONE.fingerprint());
         assertThat(view.pendingRestart()).isEmpty();
-        assertThat(a.ask("SHOW cluster_name")).isEqualTo("it's a scope");
-        assertThat(a.ask("SHOW wal_log_hints")).isEqualTo("on");
-        assertThat(a.ask("SHOW wal_keep_size")).as("not for the local file").isEqualTo("128MB");
+        assertThat(a.query("SHOW cluster_name")).isEqualTo("it's a scope");
+        assertThat(a.query("SHOW wal_log_hints")).isEqualTo("on");
+        assertThat(a.query("SHOW wal_keep_size")).as("not for the local file").isEqualTo("128MB");
 
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         cloneAndStart(a, b);
         awaitReplayed(a, b);
-        assertThat(b.ask("SELECT count(*) FROM t")).isEqualTo("1");
+        assertThat(b.query("SELECT count(*) FROM t")).isEqualTo("1");
         PostgresView standby = b.view();
         assertThat(standby.role()).contains(Role.REPLICA);
         assertThat(standby.standbySignal()).isTrue();
@@ -145,18 +145,20 @@ class PgPostgresIT {
         rewindAndRejoin();
     }
 
-    /** Promotes the standby while the old primary goes on writing. */
+    /** Promotes the standby while the old primary continues to write, so that their timelines diverge. */
     private void promoteAndDiverge() throws Exception {
-        assertThat(b.postgres.wasAskedToPromote()).isFalse();
+        assertThat(b.postgres.isPromotionRequested()).isFalse();
         b.postgres.promote(new Timeline(1), LONG);
         b.postgres.promote(new Timeline(1), LONG);
         try (PgPostgres next = new PgPostgres(b.config)) {
-            assertThat(next.wasAskedToPromote())
+            assertThat(next.isPromotionRequested())
                     .as("to the next process of the agent")
                     .isTrue();
         }
         PostgresView view = b.view();
-        assertThat(b.postgres.wasAskedToPromote()).as("once it was seen done").isFalse();
+        assertThat(b.postgres.isPromotionRequested())
+                .as("once it was seen done")
+                .isFalse();
         assertThat(view.role()).contains(Role.PRIMARY);
         assertThat(view.standbySignal()).isFalse();
         assertThat(view.wal().timeline()).contains(new Timeline(2));
@@ -167,20 +169,20 @@ class PgPostgresIT {
         a.postgres.stop(StopMode.FAST, LONG);
         a.postgres.stop(StopMode.FAST, LONG);
         assertThat(a.view().process()).isEqualTo(Process.STOPPED);
-        assertThat(a.living()).isEmpty();
+        assertThat(a.serverProcesses()).isEmpty();
     }
 
     private void rewindAndRejoin() throws Exception {
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.DIVERGED);
-        b.keepSlotFor(a);
+        b.createSlotFor(a);
         a.postgres.rewindFrom(PostgresSettings.NONE, b.upstream(), LONG);
         assertThat(a.view().standbySignal()).isTrue();
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
         await("streaming again", () -> a.view().isStreaming());
         awaitReplayed(b, a);
-        assertThat(a.ask("SELECT string_agg(x::text, ',' ORDER BY x) FROM t")).isEqualTo("1,2");
-        assertThat(a.ask("SHOW port"))
+        assertThat(a.query("SELECT string_agg(x::text, ',' ORDER BY x) FROM t")).isEqualTo("1,2");
+        assertThat(a.query("SHOW port"))
                 .isEqualTo(Integer.toString(a.config.network().port()));
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.NONE);
@@ -197,10 +199,10 @@ class PgPostgresIT {
         return new PostgresSettings(new TreeMap<>(), Map.of(key, value), List.of());
     }
 
-    /** Replaces pg_basebackup by a script that fails the first time and leaves a partly copied tablespace behind. */
-    private Map<String, String> breaksOnce(Path tablespace) throws Exception {
+    /** Replaces pg_basebackup with a script that fails on the first call and leaves a partly copied tablespace. */
+    private Map<String, String> baseBackupFailingOnce(Path tablespace) throws Exception {
         Path real = PgFixture.PROGRAMS.find("pg_basebackup");
-        Path script = folder.resolve("breaks_once");
+        Path script = tempDir.resolve("breaks_once");
         Files.writeString(script, """
                 #!/bin/sh
                 if [ "$1" != --version ] && [ ! -e "$0.tried" ]; then
@@ -214,26 +216,26 @@ class PgPostgresIT {
     }
 
     @Test
-    void programsTakeTheOptionsOfTheConfigurationAndAStartGoesOnUnwatched() throws Exception {
+    void programsGetTheConfiguredOptionsAndAStartContinuesAfterItsTimeout() throws Exception {
         PgConfig.Authentication users = PgFixture.USERS;
         PgConfig.Credentials kerberos = new PgConfig.Credentials(
                 users.replication().username(),
                 users.replication().password(),
                 Map.of("krbsrvname", "pg", "sslpassword", "s"));
         PgConfig config = PgFixture.config(
-                folder.resolve("c"),
+                tempDir.resolve("c"),
                 "c",
                 FreePorts.take(),
                 new PgConfig.Authentication(users.superuser(), kerberos, users.rewind()));
         a.primary();
-        Path space = Files.createDirectory(folder.resolve("space"));
+        Path space = Files.createDirectory(tempDir.resolve("space"));
         a.sql("CREATE TABLESPACE space LOCATION '" + space + "'");
-        Path copied = folder.resolve("space-of-c");
-        try (PgFixture c = new PgFixture(PgFixture.withPrograms(config, breaksOnce(copied)))) {
-            a.keepSlotFor(c);
+        Path copied = tempDir.resolve("space-of-c");
+        try (PgFixture c = new PgFixture(PgFixture.withPrograms(config, baseBackupFailingOnce(copied)))) {
+            a.createSlotFor(c);
             List<Object> options = List.of(
                     Map.of("label", "our own"),
-                    "pgdata=" + folder.resolve("elsewhere"),
+                    "pgdata=" + tempDir.resolve("elsewhere"),
                     Map.of("tablespace-mapping", space + "=" + copied));
             c.postgres.cloneFrom(with("basebackup", options), Optional.of(a.upstream()), LONG);
             assertThat(copied.resolve("PG_1_2")).as("of the try that broke").doesNotExist();
@@ -249,7 +251,7 @@ class PgPostgresIT {
                 assertThat(late).hasMessageContaining("did not accept connections in time");
             }
             await("streaming", () -> c.view().isStreaming());
-            assertThat(c.ask("SELECT conninfo FROM pg_stat_wal_receiver")).contains(" krbsrvname=pg ");
+            assertThat(c.query("SELECT conninfo FROM pg_stat_wal_receiver")).contains(" krbsrvname=pg ");
 
             c.postgres.promote(new Timeline(1), LONG);
             a.postgres.stop(StopMode.FAST, LONG);
@@ -260,14 +262,14 @@ class PgPostgresIT {
     }
 
     @Test
-    void aPrimaryThatWasShutDownAfterItsStandbyHadAllHasNotDiverged() throws Exception {
+    void aCleanlyStoppedPrimaryWithACaughtUpStandbyHasNotDiverged() throws Exception {
         a.primary();
         cloneAndStart(a, b);
         a.postgres.stop(StopMode.FAST, LONG);
         b.postgres.promote(new Timeline(1), LONG);
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.NONE);
-        b.keepSlotFor(a);
+        b.createSlotFor(a);
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
         await("streaming without a rewind", () -> a.view().isStreaming());
         assertThat(a.view().wal().timeline()).contains(new Timeline(2));
@@ -282,26 +284,29 @@ class PgPostgresIT {
         b.postgres.promote(new Timeline(1), LONG);
         a.sql("INSERT INTO t VALUES (666)");
         signal("KILL", a.postmasterPid());
-        await("nothing lives", () -> a.living().isEmpty());
+        await("nothing lives", () -> a.serverProcesses().isEmpty());
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.DIVERGED);
-        b.keepSlotFor(a);
+        b.createSlotFor(a);
         a.postgres.rewindFrom(PostgresSettings.NONE, b.upstream(), LONG);
         a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
         await("streaming", () -> a.view().isStreaming());
-        assertThat(a.ask("SELECT count(*) FROM t")).isEqualTo("1");
+        assertThat(a.query("SELECT count(*) FROM t")).isEqualTo("1");
     }
 
-    /** As in a restarted container, after pg_rewind has removed postmaster.pid. */
+    /**
+     * PostgreSQL must start even if a stale socket lock file names a PID that another process now has. This happens in
+     * a restarted container after pg_rewind has removed postmaster.pid.
+     */
     @Test
-    void aSocketLockWhosePidIsTakenDoesNotPreventAStart(@TempDir Path folder) throws Exception {
+    void aSocketLockWithAReusedPidDoesNotPreventAStart(@TempDir Path tempDir) throws Exception {
         int port = FreePorts.take();
         PgConfig config =
-                PgFixture.withSocket(PgFixture.config(folder.resolve("n"), "n", port, PgFixture.USERS), folder);
+                PgFixture.withSocket(PgFixture.config(tempDir.resolve("n"), "n", port, PgFixture.USERS), tempDir);
         var other = new ProcessBuilder("sleep", "600").start();
         try (PgFixture node = new PgFixture(config)) {
             node.primary();
-            Path lock = folder.resolve(".s.PGSQL." + port + ".lock");
+            Path lock = tempDir.resolve(".s.PGSQL." + port + ".lock");
             String content = Files.readString(lock);
             node.postgres.stop(StopMode.FAST, LONG);
             Files.writeString(lock, content.replaceFirst("[0-9]+", Long.toString(other.pid())));
@@ -325,14 +330,14 @@ class PgPostgresIT {
     }
 
     @Test
-    void aStandbyWithoutUpstreamTellsTheTimelineItHasReplayedAndNotWhatPgControlStillSays() throws Exception {
+    void aStandbyWithoutUpstreamReportsTheReplayedTimelineNotThatOfPgControl() throws Exception {
         a.primary();
         a.postgres.stop(StopMode.FAST, LONG);
         a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
         a.postgres.promote(new Timeline(1), LONG);
         a.postgres.checkpoint(LONG);
         cloneAndStart(a, b);
-        // Another switch of the timeline. b follows it while streaming, and has no restart point after it.
+        // Switch the timeline again. Standby b follows by streaming, but makes no restartpoint on the new timeline.
         a.postgres.stop(StopMode.FAST, LONG);
         a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
         a.postgres.promote(new Timeline(1), LONG);
@@ -340,36 +345,39 @@ class PgPostgresIT {
         awaitReplayed(a, b);
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
         await("the stream has ended", () -> !b.view().isStreaming());
-        // If the server does not answer over the replication protocol within two seconds,
-        // the view has the older timeline from pg_control.
+        // Poll, because the adapter falls back to the older timeline in pg_control if its replication connection gets
+        // no response within two seconds.
         await("the third timeline", () -> b.view().wal().timeline().equals(Optional.of(new Timeline(3))));
     }
 
-    /** The nodes that took timelines 2 and 3 have died, so only their numbers are known. */
+    /**
+     * Other nodes were promoted to timelines 2 and 3 and then failed, so their history files are unavailable. Node b
+     * must still skip those numbers and promote to timeline 4.
+     */
     @Test
-    void numbersOfTimelinesThatOthersTookArePassedOver() throws Exception {
+    void promotionSkipsTimelinesThatOtherNodesUsed() throws Exception {
         a.primary();
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         cloneAndStart(a, b);
         awaitReplayed(a, b);
-        aPromotionThatCameToNothingDoesNotKeepAStandbyFromStarting();
+        anAbortedPromotionDoesNotPreventAStandbyStart();
 
         a.postgres.stop(StopMode.FAST, LONG);
         b.postgres.promote(new Timeline(4), LONG);
         assertThat(b.view().wal().timeline()).contains(new Timeline(4));
         b.sql("INSERT INTO t VALUES (2)");
 
-        b.keepSlotFor(a);
+        b.createSlotFor(a);
         for (int start = 0; start < 2; start++) {
             a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
             await("streaming", () -> a.view().isStreaming());
             awaitReplayed(b, a);
-            assertThat(a.ask("SELECT count(*) FROM t")).isEqualTo("2");
+            assertThat(a.query("SELECT count(*) FROM t")).isEqualTo("2");
             a.postgres.stop(StopMode.FAST, LONG);
         }
     }
 
-    private void aPromotionThatCameToNothingDoesNotKeepAStandbyFromStarting() throws Exception {
+    private void anAbortedPromotionDoesNotPreventAStandbyStart() throws Exception {
         new SkippedTimelines(b.dataDir()).skip(new TreeSet<>(Set.of(2L, 3L)));
         assertThat(b.dataDir().resolve("pg_wal/00000003.history")).exists();
         b.postgres.stop(StopMode.FAST, LONG);
@@ -379,14 +387,14 @@ class PgPostgresIT {
     }
 
     /**
-     * The copy was made by hand and has no {@code standby.signal}. Crash recovery in single-user mode could not make it
-     * consistent.
+     * A manually taken base backup has no {@code standby.signal}. Crash recovery in single-user mode could not make it
+     * consistent, so it must be started as a standby.
      */
     @Test
-    void aCopyWithABackupLabelGoesOnAsAStandby() throws Exception {
+    void aBaseBackupWithABackupLabelStartsAsAStandby() throws Exception {
         a.primary();
-        a.keepSlotFor(b);
-        copyByHand(a, b);
+        a.createSlotFor(b);
+        takeManualBaseBackup(a, b);
         assertThat(b.view().standbySignal()).isFalse();
 
         b.postgres.recoverCrashIfNeeded(PostgresSettings.NONE, LONG);
@@ -403,9 +411,9 @@ class PgPostgresIT {
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         awaitReplayed(a, b);
         signal("KILL", b.postmasterPid());
-        await("nothing lives", () -> b.living().isEmpty());
+        await("nothing lives", () -> b.serverProcesses().isEmpty());
         assertThat(b.view().control().orElseThrow().state()).isEqualTo("in archive recovery");
-        // a needs another timeline, because otherwise there would be nothing to rewind.
+        // Move node a to a new timeline; otherwise pg_rewind would have nothing to do.
         a.postgres.stop(StopMode.FAST, LONG);
         a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
         a.postgres.promote(new Timeline(1), LONG);
@@ -416,7 +424,7 @@ class PgPostgresIT {
     }
 
     @Test
-    void aFollowerIsPointedElsewhereWithoutARestart() throws Exception {
+    void aStandbyChangesItsUpstreamWithoutARestart() throws Exception {
         a.primary();
         cloneAndStart(a, b);
         Optional<String> postmaster = b.view().postmasterId();
@@ -431,14 +439,14 @@ class PgPostgresIT {
     }
 
     @Test
-    void tellsSoonThatThePostmasterWasKilledAndRecoversTheCrash() throws Exception {
+    void reportsAKilledPostmasterAndRunsCrashRecovery() throws Exception {
         a.primary();
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         CountDownLatch hint = new CountDownLatch(1);
         a.postgres.onExit(hint::countDown);
         signal("KILL", a.postmasterPid());
         assertThat(hint.await(60, TimeUnit.SECONDS)).isTrue();
-        await("nothing lives", () -> a.living().isEmpty());
+        await("nothing lives", () -> a.serverProcesses().isEmpty());
         PostgresView view = a.view();
         assertThat(view.process()).isEqualTo(Process.STOPPED);
         assertThat(view.control().orElseThrow().crashedAsPrimary()).isTrue();
@@ -446,9 +454,9 @@ class PgPostgresIT {
         a.postgres.recoverCrash(LONG);
         a.postgres.recoverCrash(LONG);
         assertThat(a.view().control().orElseThrow().cleanlyShutDown()).isTrue();
-        assertThat(a.living()).isEmpty();
+        assertThat(a.serverProcesses()).isEmpty();
         a.postgres.startPrimary(PostgresSettings.NONE, LONG);
-        assertThat(a.ask("SELECT x FROM t")).isEqualTo("1");
+        assertThat(a.query("SELECT x FROM t")).isEqualTo("1");
     }
 
     @RepeatedTest(5)
@@ -460,9 +468,9 @@ class PgPostgresIT {
             backend = Long.parseLong(LocalSql.text(statement, "SELECT pg_backend_pid()"));
             signal("STOP", backend);
             signal("KILL", a.postmasterPid());
-            await("nothing lives", () -> a.living().isEmpty());
+            await("nothing lives", () -> a.serverProcesses().isEmpty());
         }
-        // A killed process leaves its working directory a moment before Linux counts it as dead.
+        // Poll, because a killed process loses its working directory shortly before Linux reports it as dead.
         await(
                 "the backend is dead",
                 () -> ProcFs.stat(backend).filter(ProcFs.Stat::isAlive).isEmpty());
@@ -474,7 +482,7 @@ class PgPostgresIT {
     void adoptsARunningPostmaster() throws Exception {
         a.primary();
         try (PgPostgres second = new PgPostgres(a.config)) {
-            PostgresView view = PgFixture.look(second);
+            PostgresView view = PgFixture.observe(second);
             assertThat(view.isPrimary()).isTrue();
             assertThat(view.postmasterId()).isEqualTo(a.view().postmasterId());
             assertThat(view.configuration()).isEmpty();
@@ -483,13 +491,14 @@ class PgPostgresIT {
             second.onExit(hint::countDown);
             second.stop(StopMode.FAST, LONG);
             assertThat(hint.await(60, TimeUnit.SECONDS)).isTrue();
-            assertThat(PgFixture.look(second).process()).isEqualTo(Process.STOPPED);
-            assertThat(PgFixture.look(second).control().orElseThrow().state()).isEqualTo("shut down");
+            assertThat(PgFixture.observe(second).process()).isEqualTo(Process.STOPPED);
+            assertThat(PgFixture.observe(second).control().orElseThrow().state())
+                    .isEqualTo("shut down");
         }
     }
 
     @Test
-    void stopsWhatHangs() throws Exception {
+    void stopsAHungServer() throws Exception {
         a.primary();
         signal("STOP", a.postmasterPid());
         assertThatThrownBy(() -> a.postgres.stop(StopMode.FAST, Duration.ofSeconds(1)))
@@ -497,13 +506,13 @@ class PgPostgresIT {
         PostgresView view = a.postgres.observe(Duration.ofSeconds(1));
         assertThat(view.process()).isNotEqualTo(Process.STOPPED);
         assertThat(view.role()).isEmpty();
-        assertThat(view.trouble()).isPresent();
+        assertThat(view.error()).isPresent();
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
-        assertThat(a.living()).isEmpty();
+        assertThat(a.serverProcesses()).isEmpty();
     }
 
     @Test
-    void anInterruptEndsAWaitAndLeavesNoProgramBehind() throws Exception {
+    void anInterruptCancelsACloneAndKillsPgBasebackup() throws Exception {
         a.primary();
         signal("STOP", a.postmasterPid());
         Thread thread = new Thread(() -> {
@@ -514,16 +523,16 @@ class PgPostgresIT {
             }
         });
         thread.start();
-        await("the clone has begun", () -> b.view().dataDir() != DataDir.PRESENT && copiesInto(b.dataDir()) > 0);
+        await("the clone has begun", () -> b.view().dataDir() != DataDir.PRESENT && baseBackupsInto(b.dataDir()) > 0);
         thread.interrupt();
         thread.join(LONG.toMillis());
         assertThat(thread.isAlive()).isFalse();
-        assertThat(copiesInto(b.dataDir())).isZero();
+        assertThat(baseBackupsInto(b.dataDir())).isZero();
         signal("CONT", a.postmasterPid());
     }
 
-    /** Counts only copies into this folder, because other tests copy at the same time. */
-    private static long copiesInto(Path dataDir) {
+    /** Counts the pg_basebackup processes that write to this directory; concurrent tests run others. */
+    private static long baseBackupsInto(Path dataDir) {
         return ProcFs.all().stream()
                 .filter(stat -> stat.name().equals("pg_basebackup")
                         && ProcFs.title(stat.pid()).contains(dataDir.toString()))
@@ -531,7 +540,7 @@ class PgPostgresIT {
     }
 
     @Test
-    void onlyAnEmptyOrUnfinishedFolderIsFilled() throws Exception {
+    void initdbAndCloneRequireAnEmptyOrUnfinishedDataDirectory() throws Exception {
         Files.createDirectories(a.dataDir());
         Path precious = Files.writeString(a.dataDir().resolve("precious"), "data");
         assertThat(a.view().dataDir()).isEqualTo(DataDir.INVALID);
@@ -553,7 +562,7 @@ class PgPostgresIT {
         assertThat(b.dataDir().resolveSibling("data.failed").resolve("PG_VERSION"))
                 .exists();
 
-        // If the source cannot be reached, the folder must be left in a state that the next copy can use.
+        // If the source is unreachable, the data directory must be left in a state that allows another attempt.
         assertThatThrownBy(() ->
                         a.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(b.upstream()), Duration.ofSeconds(4)))
                 .isInstanceOf(PostgresException.class);
@@ -566,10 +575,10 @@ class PgPostgresIT {
     }
 
     @Test
-    void aDatabaseRestoredAfterAFailedCopyOutlivesTheNextTry() throws Exception {
+    void aDatabaseRestoredAfterAFailedCloneSurvivesTheNextAttempt() throws Exception {
         a.primary();
         a.postgres.stop(StopMode.FAST, LONG);
-        Path unfinished = a.config.folders().stateDir().resolve("unfinished");
+        Path unfinished = a.config.directories().stateDir().resolve("unfinished");
         Path home = a.dataDir().getParent();
         Files.writeString(unfinished, a.dataDir() + "\n");
         Files.setPosixFilePermissions(home, PosixFilePermissions.fromString("r-x------"));
@@ -587,21 +596,21 @@ class PgPostgresIT {
     }
 
     @Test
-    void aCopyThatWasKilledGoesOnlyIfTheSourceHasTheSameCluster() throws Exception {
+    void anInterruptedCloneIsReplacedOnlyFromTheSameCluster() throws Exception {
         a.primary();
         b.primary();
         b.postgres.stop(StopMode.FAST, LONG);
-        b.postgres.leaveDataToCopy();
-        assertThat(b.view().trouble().orElse("")).contains("copying into the data folder");
+        b.postgres.keepDataForClone();
+        assertThat(b.view().error().orElse("")).contains("cloning into the data directory");
         assertThatThrownBy(() -> b.postgres.initialize(PostgresSettings.NONE, LONG))
-                .hasMessageContaining("no new cluster is made");
+                .hasMessageContaining("cannot bootstrap a new cluster");
         assertThatThrownBy(() -> b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG))
                 .hasMessageContaining("system identifier");
         assertThat(b.dataDir().resolve("global/pg_control")).exists();
     }
 
     @Test
-    void slotsAreMadeAdvancedAndDropped() throws Exception {
+    void slotsAreCreatedAdvancedAndDropped() throws Exception {
         PostgresSettings settings =
                 new PostgresSettings(new TreeMap<>(Map.of("wal_level", "logical")), Map.of(), List.of());
         a.postgres.initialize(settings, LONG);
@@ -626,19 +635,19 @@ class PgPostgresIT {
     }
 
     @Test
-    void namesTheUserWhoseLoginIsRefused() throws Exception {
+    void reportsWhichUserFailedAuthentication() throws Exception {
         a.primary();
         a.sql("ALTER ROLE postgres PASSWORD 'another'");
         try (PgPostgres second = new PgPostgres(a.config)) {
-            PostgresView view = PgFixture.look(second);
+            PostgresView view = PgFixture.observe(second);
             assertThat(view.process()).isEqualTo(Process.RUNNING);
             assertThat(view.rejectsAgent()).isTrue();
-            assertThat(view.trouble().orElseThrow()).contains("postgresql.authentication.superuser");
+            assertThat(view.error().orElseThrow()).contains("postgresql.authentication.superuser");
         }
     }
 
     @Test
-    void startPromotionAndStopNeedNoLogin() throws Exception {
+    void startPromotionAndStopWorkWithAWrongSuperuserPassword() throws Exception {
         a.primary();
         a.sql("ALTER ROLE postgres PASSWORD 'another'");
         a.postgres.stop(StopMode.FAST, LONG);
@@ -653,7 +662,7 @@ class PgPostgresIT {
         a.postgres.startPrimary(PostgresSettings.NONE, LONG);
         assertThat(a.view().isPrimary()).isTrue();
         assertThat(a.view().wal().timeline()).contains(new Timeline(2));
-        assertThat(a.view().trouble().orElseThrow()).contains("postgresql.authentication.superuser");
+        assertThat(a.view().error().orElseThrow()).contains("postgresql.authentication.superuser");
 
         a.postgres.reconfigure(PgFixture.withPasswords(a.config, "another"));
         assertThat(a.view().probe()).isEqualTo(PostgresView.Probe.ANSWERED);
@@ -663,7 +672,7 @@ class PgPostgresIT {
     void theHeartbeatConnectionSurvivesASlowAnswer() throws Exception {
         a.primary();
         String heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
-        String backend = a.ask(heartbeat);
+        String backend = a.query(heartbeat);
         assertThat(new ProcessBuilder("kill", "-STOP", backend).start().waitFor())
                 .isZero();
         try {
@@ -673,7 +682,7 @@ class PgPostgresIT {
                     .isZero();
         }
         assertThat(a.view().isPrimary()).isTrue();
-        assertThat(a.ask(heartbeat)).isEqualTo(backend);
+        assertThat(a.query(heartbeat)).isEqualTo(backend);
     }
 
     @Test
@@ -681,10 +690,10 @@ class PgPostgresIT {
         a.primary();
         cloneAndStart(a, b);
         String heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
-        String before = a.ask(heartbeat);
+        String before = a.query(heartbeat);
         a.postgres.reconfigure(PgFixture.withPasswords(a.config, "not yet"));
         assertThat(a.view().isPrimary()).as("by the connection it has").isTrue();
-        assertThat(a.ask(heartbeat)).isEqualTo(before);
+        assertThat(a.query(heartbeat)).isEqualTo(before);
 
         a.sql("ALTER ROLE replicator PASSWORD 'new'");
         a.sql("ALTER ROLE postgres PASSWORD 'new'");
@@ -693,12 +702,12 @@ class PgPostgresIT {
         a.postgres.checkpoint(LONG);
         b.postgres.reconfigure(PgFixture.withPasswords(b.config, "new"));
         b.postgres.applyConfiguration(PostgresSettings.NONE, LONG);
-        assertThat(b.config.folders().pgpass()).content().contains(":replicator:new\n");
+        assertThat(b.config.directories().pgpass()).content().contains(":replicator:new\n");
         assertThat(b.postgres.compareWith(PostgresSettings.NONE, a.upstream(), LONG))
                 .isEqualTo(Divergence.NONE);
     }
 
-    private static PostgresSettings admittedBy(String method) {
+    private static PostgresSettings withAuthMethod(String method) {
         return new PostgresSettings(
                 new TreeMap<>(),
                 Map.of(),
@@ -709,18 +718,18 @@ class PgPostgresIT {
     void aProgramThatTookThePortOfPostgresqlGetsNoPassword() throws Exception {
         a.primary();
         a.postgres.stop(StopMode.FAST, LONG);
-        assertThat(heardByAnImpostor()).isEmpty();
-        a.postgres.startPrimary(admittedBy("password"), LONG);
+        assertThat(passwordSentToAnImpostor()).isEmpty();
+        a.postgres.startPrimary(withAuthMethod("password"), LONG);
         assertThat(a.view().isPrimary()).as("the agent is let in").isTrue();
         a.postgres.stop(StopMode.FAST, LONG);
-        assertThat(heardByAnImpostor()).contains("super: 'secret'");
+        assertThat(passwordSentToAnImpostor()).contains("super: 'secret'");
     }
 
-    private String heardByAnImpostor() throws Exception {
+    private String passwordSentToAnImpostor() throws Exception {
         try (ServerSocket impostor = new ServerSocket(a.config.network().port(), 5, InetAddress.getLoopbackAddress())) {
             CompletableFuture<String> heard =
-                    CompletableFuture.supplyAsync(() -> ConnectionsTest.askForPassword(impostor));
-            Connections connections = new Connections(a.config, new PgPass(a.config.folders(), PgFixture.USERS));
+                    CompletableFuture.supplyAsync(() -> ConnectionsTest.requestCleartextPassword(impostor));
+            Connections connections = new Connections(a.config, new PgPass(a.config.directories(), PgFixture.USERS));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(LONG)))
                     .isInstanceOf(SQLException.class);
             return heard.get(LONG.toSeconds(), TimeUnit.SECONDS);
@@ -728,30 +737,30 @@ class PgPostgresIT {
     }
 
     private static void applyAndAwait(PgFixture node, PostgresSettings settings) throws Exception {
-        String before = node.ask("SELECT pg_conf_load_time()");
+        String before = node.query("SELECT pg_conf_load_time()");
         node.postgres.applyConfiguration(settings, LONG);
-        await("reloaded", () -> !node.ask("SELECT pg_conf_load_time()").equals(before));
+        await("reloaded", () -> !node.query("SELECT pg_conf_load_time()").equals(before));
     }
 
     @Test
-    void aStandbyStreamsAlsoAfterAChangeOfTheClustersMethod() throws Exception {
+    void aStandbyKeepsStreamingAfterTheAuthMethodChanges() throws Exception {
         a.primary();
         cloneAndStart(a, b);
-        boolean refuses = PgVersions.REQUIRE_AUTH.isIn(PgVersions.ofFolder(b.dataDir()));
+        boolean refuses = PgVersions.REQUIRE_AUTH.isIn(PgVersions.ofDataDirectory(b.dataDir()));
         for (String method : List.of("md5", "password", "md5")) {
-            applyAndAwait(a, admittedBy(method));
-            applyAndAwait(b, admittedBy(method));
+            applyAndAwait(a, withAuthMethod(method));
+            applyAndAwait(b, withAuthMethod(method));
             await("the receiver's own connection by " + method, () -> {
-                String used = b.ask("SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'");
+                String used = b.query("SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'");
                 return used != null && used.contains("require_auth=!password") == (refuses && method.equals("md5"));
             });
-            assertThat(b.postgres.compareWith(admittedBy(method), a.upstream(), LONG))
+            assertThat(b.postgres.compareWith(withAuthMethod(method), a.upstream(), LONG))
                     .isEqualTo(Divergence.NONE);
         }
     }
 
     @Test
-    void aPidTakenByAnotherProcessDoesNotKeepItFromStarting() throws Exception {
+    void aReusedPostmasterPidDoesNotPreventAStart() throws Exception {
         a.primary();
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
         java.lang.Process other = new ProcessBuilder("sleep", "600").start();

@@ -22,26 +22,29 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.ProcFs;
 
-/** Runs users' scripts that write down their arguments. */
+/** Tests callbacks and other user-defined scripts, using scripts that log their arguments. */
 class PgScriptsTest {
 
-    /** Long enough that it still runs when the test looks, short enough to end by itself if the test fails. */
+    /**
+     * A script that logs its child's PID and then hangs. It sleeps for 100 s, which is longer than a test takes, but
+     * ensures that it exits eventually if a failed test does not kill it.
+     */
     private static final String HANGS = "sleep 100 & echo $! >> '%s'; wait";
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private Path log;
     private PgScripts scripts;
 
     @BeforeEach
-    void make() {
-        log = folder.resolve("log");
-        scripts = new PgScripts(PgFixture.config(folder, "a", 5432, PgFixture.USERS));
+    void setUp() {
+        log = tempDir.resolve("log");
+        scripts = new PgScripts(PgFixture.config(tempDir, "a", 5432, PgFixture.USERS));
     }
 
     @AfterEach
-    void end() {
+    void tearDown() {
         scripts.close();
     }
 
@@ -53,7 +56,7 @@ class PgScriptsTest {
         return "bash -c \"" + script.replace("\\", "\\\\").replace("\"", "\\\"") + "\" own";
     }
 
-    private String notes() {
+    private String loggingScript() {
         return shell("echo $* >> '" + log + "'");
     }
 
@@ -66,72 +69,72 @@ class PgScriptsTest {
         return Long.parseLong(written().get(0));
     }
 
-    private static boolean lives(long pid) {
+    private static boolean isAlive(long pid) {
         return ProcFs.stat(pid).filter(ProcFs.Stat::isAlive).isPresent();
     }
 
     @Test
-    void aCallbackIsToldEventRoleAndScope() throws Exception {
-        PostgresSettings settings = with(Map.of("callbacks", Map.of("on_start", notes(), "on_stop", " ")));
-        scripts.tell(settings, new Callback(Event.ON_STOP, Role.REPLICA));
-        scripts.tell(settings, new Callback(Event.ON_RESTART, Role.REPLICA));
-        scripts.tell(settings, new Callback(Event.ON_START, Role.REPLICA));
+    void aCallbackReceivesEventRoleAndScope() throws Exception {
+        PostgresSettings settings = with(Map.of("callbacks", Map.of("on_start", loggingScript(), "on_stop", " ")));
+        scripts.runCallback(settings, new Callback(Event.ON_STOP, Role.REPLICA));
+        scripts.runCallback(settings, new Callback(Event.ON_RESTART, Role.REPLICA));
+        scripts.runCallback(settings, new Callback(Event.ON_START, Role.REPLICA));
         await("told", () -> !written().isEmpty());
         assertThat(written()).containsExactly("on_start replica it's a scope");
     }
 
     @Test
-    void theNextCallbackEndsTheOneThatStillRunsWithItsChildren() throws Exception {
-        PostgresSettings settings =
-                with(Map.of("callbacks", Map.of("on_start", shell(HANGS.formatted(log)), "on_role_change", notes())));
-        scripts.tell(settings, new Callback(Event.ON_START, Role.REPLICA));
+    void aNewCallbackKillsTheRunningOneAndItsChildren() throws Exception {
+        PostgresSettings settings = with(Map.of(
+                "callbacks", Map.of("on_start", shell(HANGS.formatted(log)), "on_role_change", loggingScript())));
+        scripts.runCallback(settings, new Callback(Event.ON_START, Role.REPLICA));
         long child = child();
-        scripts.tell(settings, new Callback(Event.ON_ROLE_CHANGE, Role.PRIMARY));
+        scripts.runCallback(settings, new Callback(Event.ON_ROLE_CHANGE, Role.PRIMARY));
         await("told", () -> written().size() == 2);
-        assertThat(lives(child)).isFalse();
+        assertThat(isAlive(child)).isFalse();
         assertThat(written().get(1)).startsWith("on_role_change primary ");
     }
 
     @Test
-    void aReloadEndsNoOtherCallback() throws Exception {
-        PostgresSettings settings =
-                with(Map.of("callbacks", Map.of("on_start", shell(HANGS.formatted(log)), "on_reload", notes())));
-        scripts.tell(settings, new Callback(Event.ON_START, Role.PRIMARY));
+    void onReloadKillsNoOtherCallback() throws Exception {
+        PostgresSettings settings = with(
+                Map.of("callbacks", Map.of("on_start", shell(HANGS.formatted(log)), "on_reload", loggingScript())));
+        scripts.runCallback(settings, new Callback(Event.ON_START, Role.PRIMARY));
         long child = child();
-        scripts.tell(settings, new Callback(Event.ON_RELOAD, Role.PRIMARY));
+        scripts.runCallback(settings, new Callback(Event.ON_RELOAD, Role.PRIMARY));
         await("told", () -> written().size() == 2);
-        assertThat(lives(child)).isTrue();
+        assertThat(isAlive(child)).isTrue();
         ProcessHandle.of(child).ifPresent(ProcessHandle::destroyForcibly);
     }
 
     @Test
-    void aCommandThatCannotRunKeepsNoOtherFromRunning() throws Exception {
-        PostgresSettings settings =
-                with(Map.of("callbacks", Map.of("on_start", "/not/there", "on_restart", "'open", "on_stop", notes())));
+    void aBrokenCallbackDoesNotBlockOthers() throws Exception {
+        PostgresSettings settings = with(Map.of(
+                "callbacks", Map.of("on_start", "/not/there", "on_restart", "'open", "on_stop", loggingScript())));
         for (Event event : List.of(Event.ON_START, Event.ON_RESTART, Event.ON_STOP)) {
-            scripts.tell(settings, new Callback(event, Role.PRIMARY));
+            scripts.runCallback(settings, new Callback(event, Role.PRIMARY));
         }
         await("told", () -> !written().isEmpty());
         assertThat(written()).hasSize(1);
     }
 
     @Test
-    void prePromoteForbidsByItsExitCode() throws Exception {
-        Duration patience = Duration.ofSeconds(60);
-        scripts.askToPromote(with(Map.of()), patience);
-        scripts.askToPromote(with(Map.of("pre_promote", "true")), patience);
-        assertThatThrownBy(() -> scripts.askToPromote(with(Map.of("pre_promote", shell("exit 3"))), patience))
+    void aFailingPrePromoteScriptPreventsPromotion() throws Exception {
+        Duration timeout = Duration.ofSeconds(60);
+        scripts.runPrePromote(with(Map.of()), timeout);
+        scripts.runPrePromote(with(Map.of("pre_promote", "true")), timeout);
+        assertThatThrownBy(() -> scripts.runPrePromote(with(Map.of("pre_promote", shell("exit 3"))), timeout))
                 .isInstanceOf(PostgresException.class)
-                .hasMessage("pre_promote ended with exit code 3");
+                .hasMessage("pre_promote exited with code 3");
         PostgresSettings hanging = with(Map.of("pre_promote", shell(HANGS.formatted(log))));
-        assertThatThrownBy(() -> scripts.askToPromote(hanging, Duration.ofSeconds(2)))
+        assertThatThrownBy(() -> scripts.runPrePromote(hanging, Duration.ofSeconds(2)))
                 .isInstanceOf(PostgresException.class)
-                .hasMessageContaining("did not end within 2 s");
-        assertThat(written()).allMatch(pid -> !lives(Long.parseLong(pid)));
+                .hasMessageContaining("did not finish within 2 s");
+        assertThat(written()).allMatch(pid -> !isAlive(Long.parseLong(pid)));
     }
 
     @Test
-    void beforeStopIsWaitedForUntilThereIsAHurry() throws Exception {
+    void beforeStopIsAwaitedUntilTheStopBecomesUrgent() throws Exception {
         scripts.beforeStop(with(Map.of("before_stop", "/not/there")), () -> false);
         scripts.beforeStop(with(Map.of("before_stop", shell("echo $$ >> '" + log + "'; exit 1"))), () -> false);
         assertThat(written()).hasSize(1);
@@ -150,7 +153,7 @@ class PgScriptsTest {
         PostgresSettings hanging = with(Map.of("before_stop", shell(HANGS.formatted(log))));
         scripts.beforeStop(hanging, hurry::get);
         leaseEnds.join();
-        assertThat(lives(Long.parseLong(written().get(1)))).isFalse();
+        assertThat(isAlive(Long.parseLong(written().get(1)))).isFalse();
 
         scripts.beforeStop(hanging, hurry::get);
         assertThat(written()).as("there is no time to begin").hasSize(2);

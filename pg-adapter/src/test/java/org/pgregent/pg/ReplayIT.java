@@ -23,23 +23,23 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.pg.process.PgVersions;
 
-/** How much WAL a standby has not replayed yet, and why. */
+/** Tests promotion and status reporting of a standby whose WAL replay is slow, stuck or paused. */
 @Tag("long")
 class ReplayIT {
 
     private static final Duration STANDSTILL = Duration.ofSeconds(10);
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgFixture a;
     private PgFixture b;
 
     @BeforeEach
     void makeNodes() throws Exception {
-        a = new PgFixture(folder, "a").primary();
-        b = new PgFixture(folder, "b");
-        a.keepSlotFor(b);
+        a = new PgFixture(tempDir, "a").primary();
+        b = new PgFixture(tempDir, "b");
+        a.createSlotFor(b);
         b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         await("streaming", () -> b.view().isStreaming());
@@ -52,7 +52,7 @@ class ReplayIT {
     }
 
     @Test
-    void endsBeforeAPromotionHoweverLongThatTakes() throws Exception {
+    void promotionWaitsWhileReplayMakesProgress() throws Exception {
         b.postgres.stop(StopMode.FAST, LONG);
         for (int i = 0; i < 12; i++) {
             a.sql("CREATE TABLE t" + i + " ()");
@@ -67,55 +67,58 @@ class ReplayIT {
                 LONG);
         long began = System.nanoTime();
 
-        // Five times as long as the replay of one file, and half as long as that of all files.
+        // Replay takes 2 s per WAL file and over 20 s in all. So the promotion succeeds only if this 10 s timeout
+        // restarts whenever replay makes progress.
         Duration standstill = Duration.ofSeconds(10);
         b.postgres.promote(new Timeline(1), standstill);
 
         assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(standstill);
-        assertThat(b.ask("SELECT to_regclass('t11')")).isEqualTo("t11");
+        assertThat(b.query("SELECT to_regclass('t11')")).isEqualTo("t11");
     }
 
     @Test
-    void isNotWaitedForWhenItStandsStill() throws Exception {
-        long replay = Long.parseLong(b.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"));
+    void promotionFailsIfReplayIsStuck() throws Exception {
+        long replay = Long.parseLong(b.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"));
         signal("STOP", replay);
         assertThatThrownBy(() -> b.postgres.promote(new Timeline(1), STANDSTILL))
-                .hasMessageContaining("replay has stood still at 0/")
-                .hasMessageContaining("for 10 s, as long as primary_start_timeout allows");
+                .hasMessageContaining("replay has been stuck at 0/")
+                .hasMessageContaining("for 10 s (primary_start_timeout)");
         signal("CONT", replay);
     }
 
     @Test
-    void tellsAPauseForWantOfParametersFromOneThatAPersonAskedFor() throws Exception {
+    void distinguishesAPauseForInsufficientParametersFromAManualPause() throws Exception {
         b.sql("SELECT pg_wal_replay_pause()");
         assertThat(b.view().wal().replayPaused()).isTrue();
-        assertThat(b.view().wal().shortage()).isEmpty();
+        assertThat(b.view().wal().insufficientSettings()).isEmpty();
         b.sql("SELECT pg_wal_replay_resume()");
 
         a.postgres.stop(StopMode.FAST, LONG);
         TreeMap<String, String> more = new TreeMap<>(Map.of("max_connections", "150"));
         a.postgres.startPrimary(new PostgresSettings(more, Map.of(), List.of()), LONG);
-        if (PgVersions.ofFolder(b.dataDir()) >= 14) {
-            await("a pause", () -> b.view().wal().shortage().equals(Optional.of("max_connections = 150, here 100")));
+        if (PgVersions.ofDataDirectory(b.dataDir()) >= 14) {
+            await(
+                    "a pause",
+                    () -> b.view().wal().insufficientSettings().equals(Optional.of("max_connections = 150, here 100")));
         } else {
-            // PostgreSQL 13 ends instead of pausing, and the agent starts it again.
+            // PostgreSQL 13 exits instead of pausing replay, and the agent restarts it.
             await("its end", () -> b.view().process() == PostgresView.Process.STOPPED);
         }
 
         b.postgres.stop(StopMode.FAST, LONG);
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         a.sql("CREATE TABLE t ()");
-        await("replay goes on", () -> b.ask("SELECT to_regclass('t')") != null);
-        assertThat(b.view().wal().shortage()).isEmpty();
+        await("replay goes on", () -> b.query("SELECT to_regclass('t')") != null);
+        assertThat(b.view().wal().insufficientSettings()).isEmpty();
     }
 
     /**
-     * The former primary had a higher {@code max_connections}. The standby replays that change during its promotion, or replay
-     * has already paused at it. In both cases PostgreSQL ends. The next start, which the core orders, has the higher value and
-     * loses nothing.
+     * The standby is promoted while its remaining WAL raises {@code max_connections} above its own value, which makes
+     * PostgreSQL exit. The next start must use the higher value, so that a second promotion succeeds without losing
+     * data.
      */
     @Test
-    void endsAPromotionThatComesUponLargerParameters() throws Exception {
+    void promotionFailsOnceIfReplayNeedsHigherParameters() throws Exception {
         b.postgres.stop(StopMode.FAST, LONG);
         a.sql("SELECT pg_switch_wal()");
         a.postgres.stop(StopMode.FAST, LONG);
@@ -128,15 +131,16 @@ class ReplayIT {
         PostgresSettings settings =
                 new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", fromThere), List.of());
 
-        // PostgreSQL 13 ends as soon as it replays the change, which may be before the promotion.
+        // Either call may throw: PostgreSQL 13 exits as soon as it replays the higher max_connections, which may be
+        // before the promotion.
         assertThatThrownBy(() -> {
                     b.postgres.startReplica(settings, Optional.empty(), LONG);
                     b.postgres.promote(new Timeline(1), LONG);
                 })
-                .hasMessageContaining("PostgreSQL ended while ");
+                .hasMessageMatching("(?s).*PostgreSQL (exited|ended) .*");
 
         b.postgres.startReplica(settings, Optional.empty(), LONG);
         b.postgres.promote(new Timeline(1), LONG);
-        assertThat(b.ask("SELECT to_regclass('last')")).isEqualTo("last");
+        assertThat(b.query("SELECT to_regclass('last')")).isEqualTo("last");
     }
 }

@@ -29,28 +29,28 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 
-/** What synchronous replication needs of a real PostgreSQL. */
+/** Tests the adapter's support for synchronous replication with real PostgreSQL servers. */
 @Timeout(600)
 class StandbyNamesIT {
 
     private static final StandbyNames B = StandbyNames.parse("\"node-b\"");
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private static PostgresSettings managed(StandbyNames names, boolean replace, boolean strict) {
         return PostgresSettings.NONE.with(new PostgresSettings.Synchronous(names, replace, strict));
     }
 
     @Test
-    void namesClientsAndCopies() throws Exception {
-        try (PgFixture a = new PgFixture(folder, "node-a").primary();
-                PgFixture b = new PgFixture(folder, "node-b")) {
+    void managesStandbyNamesClientAccessAndClones() throws Exception {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary();
+                PgFixture b = new PgFixture(tempDir, "node-b")) {
             a.sql("CREATE TABLE t (i int); CREATE ROLE app LOGIN PASSWORD 'app'");
-            a.keepSlotFor(b);
-            namesAreInForceLaterThanShown(a);
-            commitsWaitForTheStandbyAndNotForItsCopy(a, b);
-            aStoppedWalSenderMayGoByFormerNames(a);
+            a.createSlotFor(b);
+            standbyNamesTakeEffectLaterThanShown(a);
+            commitsAreAcknowledgedByTheStandbyNotByItsBaseBackup(a, b);
+            aSuspendedWalSenderMayUseOldStandbyNames(a);
             strictModeRefusesClientsAfterAStart(a, b);
             aRestartedStandbyAbstainsUntilItHasReplayedAll(a, b);
 
@@ -61,11 +61,11 @@ class StandbyNamesIT {
         }
     }
 
-    /** PostgreSQL ignores a reload as long as any of its files has such an error. */
+    /** PostgreSQL ignores a reload while any configuration file has a syntax error or an unknown parameter. */
     @ParameterizedTest
     @ValueSource(strings = {"work_mem = 'unclosed", "wrok_mem = 1"})
     void anErrorInAHandEditedFileDoesNotPreventAPromotionInStrictMode(String wrongLine) throws Exception {
-        try (PgFixture a = new PgFixture(folder, "node-a").primary()) {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary()) {
             Path base = a.config.dataDir().resolve("postgresql.base.conf");
             String original = Files.readString(base) + "app.tenant = 'it''s'\n";
             Files.writeString(base, original + "work_mem = '7MB'\n");
@@ -79,7 +79,7 @@ class StandbyNamesIT {
             a.postgres.promote(new Timeline(2), LONG);
 
             assertThat(a.view().sync().names()).isEqualTo(B);
-            assertThat(a.ask("SELECT current_setting('work_mem') || current_setting('app.tenant')"))
+            assertThat(a.query("SELECT current_setting('work_mem') || current_setting('app.tenant')"))
                     .isEqualTo("7MBit's");
             assertThat(Files.readString(base)).isEqualTo(original + wrongLine + "\n");
             assertThat(a.view().configuration()).isEmpty();
@@ -88,17 +88,21 @@ class StandbyNamesIT {
 
             Files.writeString(base, original + "work_mem = '9MB'\n");
             a.postgres.applyConfiguration(settings, LONG);
-            await("the corrected value", () -> a.ask("SHOW work_mem").equals("9MB"));
+            await("the corrected value", () -> a.query("SHOW work_mem").equals("9MB"));
             assertThat(a.view().sync().names()).isEqualTo(B);
             assertThat(a.view().configuration()).isPresent();
         }
     }
 
-    /** All else that makes a standby answer is switched off, including the records of the background writer. */
+    /**
+     * A commit waits for a lost standby. When another standby that already has the commit becomes synchronous, the
+     * agent must make it send a status reply, which releases the commit. The test disables all other causes of such a
+     * reply.
+     */
     @Test
     void aWaitingCommitIsReleasedByANewStandbyThatHasItAlready() throws Exception {
-        try (PgFixture a = new PgFixture(folder, "node-a").primary();
-                PgFixture b = new PgFixture(folder, "node-b")) {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary();
+                PgFixture b = new PgFixture(tempDir, "node-b")) {
             for (String setting : List.of(
                     "wal_receiver_status_interval = '1h'",
                     "wal_receiver_timeout = 0",
@@ -106,20 +110,20 @@ class StandbyNamesIT {
                     "autovacuum = off")) {
                 a.sql("ALTER SYSTEM SET " + setting);
             }
-            a.keepSlotFor(b);
+            a.createSlotFor(b);
             b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
             b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
             StandbyNames gone = StandbyNames.parse("gone");
             a.postgres.applyConfiguration(managed(gone, true, false), LONG);
             a.postgres.awaitStandbyNames(gone, true, LONG);
-            long writer =
-                    Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"));
+            long writer = Long.parseLong(
+                    a.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"));
             PgFixture.signal("STOP", writer);
             try {
-                FutureTask<String> commit = new FutureTask<>(() -> a.ask("SELECT lo_create(7)"));
+                FutureTask<String> commit = new FutureTask<>(() -> a.query("SELECT lo_create(7)"));
                 new Thread(commit).start();
                 await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
-                await("its replay", () -> b.ask("SELECT count(*) FROM pg_largeobject_metadata")
+                await("its replay", () -> b.query("SELECT count(*) FROM pg_largeobject_metadata")
                         .equals("1"));
 
                 a.postgres.applyConfiguration(managed(B, true, false), LONG);
@@ -132,11 +136,15 @@ class StandbyNamesIT {
         }
     }
 
-    /** Without a WAL receiver only a replication connection tells the timeline, and pg_control still has the former one. */
+    /**
+     * A standby that cannot determine its timeline must not vote in a leader election. Here it has no WAL receiver, its
+     * pg_control may still show the previous timeline, and pg_hba.conf rejects the replication connection that would
+     * show the current one.
+     */
     @Test
-    void aStandbyThatCannotTellItsTimelineAbstains() throws Exception {
-        try (PgFixture a = new PgFixture(folder, "node-a").primary();
-                PgFixture b = new PgFixture(folder, "node-b")) {
+    void aStandbyWithAnUnknownTimelineAbstains() throws Exception {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary();
+                PgFixture b = new PgFixture(tempDir, "node-b")) {
             b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
             PostgresSettings noReplication =
                     new PostgresSettings(new TreeMap<>(), Map.of("use_slots", false), List.of("host all all all md5"));
@@ -151,23 +159,27 @@ class StandbyNamesIT {
             assertThat(b.view().wal().timeline()).contains(new Timeline(2));
             assertThat(b.view().sync().abstains()).isFalse();
             try (PgPostgres nextAgent = new PgPostgres(b.config)) {
-                PostgresView seen = PgFixture.look(nextAgent);
+                PostgresView seen = PgFixture.observe(nextAgent);
                 assertThat(seen.sync().abstains())
                         .isEqualTo(seen.wal().timeline().orElseThrow().number() < 2);
             }
         }
     }
 
-    /** A stopped checkpointer stands for one that is busy with a checkpoint. */
-    private static void namesAreInForceLaterThanShown(PgFixture a) throws Exception {
+    /**
+     * Checks that a new synchronous_standby_names has no effect until the checkpointer has loaded it, although SHOW
+     * already reports it. Suspending the checkpointer simulates a long checkpoint.
+     */
+    private static void standbyNamesTakeEffectLaterThanShown(PgFixture a) throws Exception {
         a.sql("ALTER SYSTEM SET synchronous_standby_names = ''");
         long checkpointer =
-                Long.parseLong(a.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
+                Long.parseLong(a.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
         PgFixture.signal("STOP", checkpointer);
         try {
             a.postgres.applyConfiguration(managed(B, true, false), LONG);
-            assertThat(a.ask("SHOW synchronous_standby_names")).isEqualTo("\"node-b\"");
-            // Acknowledged, although there is no standby.
+            assertThat(a.query("SHOW synchronous_standby_names")).isEqualTo("\"node-b\"");
+            // This commit does not wait for the missing synchronous standby, because the suspended checkpointer has not
+            // loaded the new synchronous_standby_names.
             a.sql("INSERT INTO t VALUES (1)");
             assertThatThrownBy(() -> a.postgres.awaitStandbyNames(B, true, Duration.ofSeconds(1)))
                     .isInstanceOf(PostgresException.class);
@@ -177,8 +189,9 @@ class StandbyNamesIT {
         a.postgres.awaitStandbyNames(B, true, LONG);
     }
 
-    private static void commitsWaitForTheStandbyAndNotForItsCopy(PgFixture a, PgFixture b) throws Exception {
-        FutureTask<String> commit = new FutureTask<>(() -> a.ask("INSERT INTO t VALUES (2) RETURNING i"));
+    private static void commitsAreAcknowledgedByTheStandbyNotByItsBaseBackup(PgFixture a, PgFixture b)
+            throws Exception {
+        FutureTask<String> commit = new FutureTask<>(() -> a.query("INSERT INTO t VALUES (2) RETURNING i"));
         new Thread(commit).start();
         await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
         b.postgres.cloneFrom(managed(B, false, false), Optional.of(a.upstream()), LONG);
@@ -192,13 +205,13 @@ class StandbyNamesIT {
                 .isEqualTo(Optional.of("node_b"));
         assertThat(b.view().sync().names()).isEqualTo(StandbyNames.NONE);
         try (PgPostgres nextAgent = new PgPostgres(b.config)) {
-            assertThat(PgFixture.look(nextAgent).sync().freshCopy()).isTrue();
+            assertThat(PgFixture.observe(nextAgent).sync().newClone()).isTrue();
         }
-        b.postgres.noteCaughtUp();
+        b.postgres.markCaughtUp();
         assertThat(b.view().sync().abstains()).isFalse();
     }
 
-    private static void aStoppedWalSenderMayGoByFormerNames(PgFixture a) throws Exception {
+    private static void aSuspendedWalSenderMayUseOldStandbyNames(PgFixture a) throws Exception {
         StandbyNames both = StandbyNames.parse("ANY 1 (\"node-b\",c)");
         int sender = a.view().sync().senders().get(0).pid();
         PgFixture.signal("STOP", sender);

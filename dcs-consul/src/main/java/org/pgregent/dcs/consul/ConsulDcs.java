@@ -19,7 +19,7 @@ import org.pgregent.dcs.spi.ServiceRegistry;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Consul as a store. Holds no state of its own but when its sessions were renewed. */
+/** The {@link Dcs} implementation for Consul. Apart from session renewal times, it caches no DCS state. */
 final class ConsulDcs implements Dcs {
 
     private final ConsulSettings settings;
@@ -29,11 +29,10 @@ final class ConsulDcs implements Dcs {
     private final Keys keys;
     private final KeyWriter writer;
     private final Sessions sessions;
-    private final Set<FolderWatch> watches = ConcurrentHashMap.newKeySet();
+    private final Set<PrefixWatch> watches = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean granted = new AtomicBoolean();
-    private volatile String lastRead = "";
+    private volatile String lastReadPrefix = "";
 
-    /** @throws IOException if a TLS file cannot be used */
     ConsulDcs(ConsulSettings settings, String nodeName) throws IOException {
         this.settings = settings;
         this.nodeName = nodeName;
@@ -46,7 +45,7 @@ final class ConsulDcs implements Dcs {
 
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
-        lastRead = prefix;
+        lastReadPrefix = prefix;
         return keys.readAll(prefix, DcsDeadline.in(timeout));
     }
 
@@ -65,15 +64,15 @@ final class ConsulDcs implements Dcs {
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
         Lease lease = sessions.grant(sessionName(), ttl, DcsDeadline.in(timeout));
         if (!granted.getAndSet(true)) {
-            AgentCheck.start(http, settings);
+            ConsulConfigCheck.start(http, settings);
         }
         return lease;
     }
 
-    /** For a person who lists the sessions: the folder this node works on, and its name. */
+    /** Returns {@code <scope>-<node name>}, by which an operator can identify the Consul session. */
     private String sessionName() {
-        String folder = lastRead.substring(lastRead.lastIndexOf('/') + 1);
-        return folder.isEmpty() ? nodeName : folder + "-" + nodeName;
+        String scope = lastReadPrefix.substring(lastReadPrefix.lastIndexOf('/') + 1);
+        return scope.isEmpty() ? nodeName : scope + "-" + nodeName;
     }
 
     @Override
@@ -88,16 +87,16 @@ final class ConsulDcs implements Dcs {
 
     @Override
     public Watch watch(Set<String> wanted, Runnable hint) {
-        Map<String, Set<String>> byFolder = wanted.stream()
-                .map(Keys::inConsul)
+        Map<String, Set<String>> byPrefix = wanted.stream()
+                .map(Keys::toConsulKey)
                 .collect(Collectors.groupingBy(key -> key.substring(0, key.lastIndexOf('/') + 1), Collectors.toSet()));
-        List<FolderWatch> started = byFolder.entrySet().stream()
-                .map(folder -> new FolderWatch(watchHttp, settings, folder.getKey(), folder.getValue(), hint))
+        List<PrefixWatch> started = byPrefix.entrySet().stream()
+                .map(prefix -> new PrefixWatch(watchHttp, settings, prefix.getKey(), prefix.getValue(), hint))
                 .toList();
         watches.addAll(started);
-        started.forEach(FolderWatch::start);
+        started.forEach(PrefixWatch::start);
         return () -> {
-            started.forEach(FolderWatch::close);
+            started.forEach(PrefixWatch::close);
             started.forEach(watches::remove);
         };
     }
@@ -109,7 +108,7 @@ final class ConsulDcs implements Dcs {
 
     @Override
     public void close() {
-        watches.forEach(FolderWatch::close);
+        watches.forEach(PrefixWatch::close);
         watches.clear();
         watchHttp.close();
         http.close();

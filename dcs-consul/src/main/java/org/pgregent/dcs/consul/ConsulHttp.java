@@ -41,34 +41,24 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 
 /**
- * The way to Consul, and the fence around Ecwid's client. That client makes the requests and reads the answers; what carries them is
- * the JDK's HTTP client, given to it in the place of its own, because with its own
- *
- * <ul>
- *   <li>a call ends when the socket has been silent for a while, not at a deadline, and an interrupt does not end it;
- *   <li>a request may be sent twice without a word;
- *   <li>a token is part of the URL;
- *   <li>key stores are read once;
- *   <li>a key with {@code ?}, {@code #} or {@code %} in it is cut off or altered.
- * </ul>
- *
- * What it cannot ask at all goes the same way directly ({@link #put}, {@link #get}): transactions, TLS names in checks.
+ * Sends HTTP requests to Consul. Ecwid's consul-api library builds the requests and parses the responses, but the JDK's
+ * HTTP client sends them. The library's own transport has no deadline, cannot be interrupted, may send a request twice,
+ * puts the ACL token into the URL, reads key stores only once, and corrupts keys that contain {@code ?}, {@code #} or
+ * {@code %}. Requests that the library does not support use {@link #put} and {@link #get}.
  */
 final class ConsulHttp implements AutoCloseable {
 
-    /** A question to be put with the client given. */
-    interface Question<T> {
-        T ask(ConsulClient client);
+    interface ClientCall<T> {
+        T execute(ConsulClient client);
     }
 
-    record Answer(int status, String body, HttpHeaders headers) {}
+    record RawResponse(int status, String body, HttpHeaders headers) {}
 
     private final ConsulSettings settings;
     private final HttpClient http;
-    private final Map<Object, CompletableFuture<?>> underWay = new ConcurrentHashMap<>();
+    private final Map<Object, CompletableFuture<?>> pendingRequests = new ConcurrentHashMap<>();
     private volatile boolean closed;
 
-    /** @throws IOException if a TLS file cannot be used */
     ConsulHttp(ConsulSettings settings) throws IOException {
         this.settings = settings;
         HttpClient.Builder builder =
@@ -79,44 +69,42 @@ final class ConsulHttp implements AutoCloseable {
         this.http = builder.build();
     }
 
-    /** With Ecwid's client, which has no other way out than this one. */
-    <T> T ask(Question<T> question, DcsDeadline deadline) throws DcsException {
-        Carrier carrier = new Carrier(deadline);
+    /** Runs a consul-api call over the JDK's HTTP client and converts its failures to {@link DcsException}. */
+    <T> T call(ClientCall<T> request, DcsDeadline deadline) throws DcsException {
+        HttpClientAdapter adapter = new HttpClientAdapter(deadline);
         String host =
                 settings.address().getScheme() + "://" + settings.address().getHost();
         ConsulClient client = new ConsulClient(
-                new ConsulRawClient(carrier, host, settings.address().getPort(), ""));
+                new ConsulRawClient(adapter, host, settings.address().getPort(), ""));
         try {
-            return question.ask(client);
+            return request.execute(client);
         } catch (TransportException e) {
-            throw e.getCause() instanceof Carried carried
-                    ? carried.what
+            throw e.getCause() instanceof WrappedDcsException wrapped
+                    ? wrapped.failure
                     : new DcsIndeterminateException(e.toString(), e);
         } catch (OperationException e) {
-            throw answers().failure(e.getStatusCode(), String.valueOf(e.getStatusContent()), carrier.changes);
+            throw errorClassifier().failure(e.getStatusCode(), String.valueOf(e.getStatusContent()), adapter.changes);
         } catch (JsonParseException e) {
-            String what = "Consul at " + settings.address() + " answers with something else than JSON";
-            throw carrier.changes ? new DcsIndeterminateException(what, e) : new DcsUnavailableException(what, e);
+            String what = "Consul at " + settings.address() + " returned a response that is not valid JSON";
+            throw adapter.changes ? new DcsIndeterminateException(what, e) : new DcsUnavailableException(what, e);
         }
     }
 
-    /** The answer, whatever its status. */
-    Answer put(String path, String json, DcsDeadline deadline) throws DcsException {
+    /** Sends a PUT request and returns the response, even if it has an error status. */
+    RawResponse put(String path, String json, DcsDeadline deadline) throws DcsException {
         return send("PUT", uri(path), BodyPublishers.ofString(json), deadline);
     }
 
-    /** The answer, whatever its status. */
-    Answer get(String path, DcsDeadline deadline) throws DcsException {
+    /** Sends a GET request and returns the response, even if it has an error status. */
+    RawResponse get(String path, DcsDeadline deadline) throws DcsException {
         return send("GET", uri(path), BodyPublishers.noBody(), deadline);
     }
 
-    Answers answers() {
-        return new Answers(settings);
+    ErrorClassifier errorClassifier() {
+        return new ErrorClassifier(settings);
     }
 
-    /**
-     * Part of a path such that it arrives as it is. Ecwid's client encodes what no URL may have, but leaves what would end a path.
-     */
+    /** Percent-encodes a URL path except for slashes, because consul-api does not encode '?' and '#'. */
     static String encoded(String part) {
         return URLEncoder.encode(part, StandardCharsets.UTF_8)
                 .replace("+", "%20")
@@ -128,26 +116,26 @@ final class ConsulHttp implements AutoCloseable {
         return URI.create(settings.address() + path + dc);
     }
 
-    private Answer send(String method, URI uri, BodyPublisher body, DcsDeadline deadline) throws DcsException {
+    private RawResponse send(String method, URI uri, BodyPublisher body, DcsDeadline deadline) throws DcsException {
         boolean changes = !method.equals("GET");
         if (closed) {
             throw new DcsUnavailableException("the connection to Consul was closed");
         }
         if (deadline.isOver()) {
-            throw new DcsUnavailableException("no time was left to ask Consul");
+            throw new DcsUnavailableException("the timeout expired before the request was sent to Consul");
         }
         HttpRequest.Builder request = HttpRequest.newBuilder(uri).method(method, body);
         settings.token().ifPresent(token -> request.header("X-Consul-Token", token));
         CompletableFuture<HttpResponse<String>> sent =
                 http.sendAsync(request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));
         Object call = new Object();
-        underWay.put(call, sent);
+        pendingRequests.put(call, sent);
         try {
             if (closed) {
                 sent.cancel(true);
             }
             HttpResponse<String> response = sent.get(Math.max(1, deadline.leftNanos()), TimeUnit.NANOSECONDS);
-            return new Answer(response.statusCode(), response.body(), response.headers());
+            return new RawResponse(response.statusCode(), response.body(), response.headers());
         } catch (TimeoutException e) {
             String what = "no answer from Consul at " + settings.address() + " within "
                     + deadline.timeout().toMillis() + " ms";
@@ -159,34 +147,32 @@ final class ConsulHttp implements AutoCloseable {
             Thread.currentThread().interrupt();
             throw new DcsIndeterminateException("interrupted while waiting for Consul", e);
         } catch (ExecutionException e) {
-            throw answers().failure(e.getCause() == null ? e : e.getCause(), changes);
+            throw errorClassifier().failure(e.getCause() == null ? e : e.getCause(), changes);
         } finally {
-            underWay.remove(call);
-            // Ends the exchange too, if it is still under way.
+            pendingRequests.remove(call);
             sent.cancel(true);
         }
     }
 
-    /** Ends what is under way. Idempotent. */
     @Override
     public void close() {
         closed = true;
-        underWay.values().forEach(call -> call.cancel(true));
+        pendingRequests.values().forEach(call -> call.cancel(true));
     }
 
-    /** Carries a failure through Ecwid's client, which lets nothing but this through. */
-    private static final class Carried extends IOException {
+    /** Carries a {@link DcsException} through consul-api, which propagates only {@link IOException}. */
+    private static final class WrappedDcsException extends IOException {
         private static final long serialVersionUID = 1L;
-        private final transient DcsException what;
+        private final transient DcsException failure;
 
-        Carried(DcsException what) {
-            super(what.getMessage(), what);
-            this.what = what;
+        WrappedDcsException(DcsException failure) {
+            super(failure.getMessage(), failure);
+            this.failure = failure;
         }
     }
 
-    private static final class CarriedResponse extends BasicHttpResponse implements CloseableHttpResponse {
-        CarriedResponse(int status) {
+    private static final class AdapterResponse extends BasicHttpResponse implements CloseableHttpResponse {
+        AdapterResponse(int status) {
             super(HttpVersion.HTTP_1_1, status, "");
         }
 
@@ -194,12 +180,12 @@ final class ConsulHttp implements AutoCloseable {
         public void close() {}
     }
 
-    /** What Ecwid's client takes for an HTTP client of its kind. For one call. */
-    private final class Carrier extends CloseableHttpClient {
+    /** Presents the JDK's HTTP client as the Apache client that consul-api requires. Each instance serves one call. */
+    private final class HttpClientAdapter extends CloseableHttpClient {
         private final DcsDeadline deadline;
         private boolean changes;
 
-        Carrier(DcsDeadline deadline) {
+        HttpClientAdapter(DcsDeadline deadline) {
             this.deadline = deadline;
         }
 
@@ -216,13 +202,13 @@ final class ConsulHttp implements AutoCloseable {
             String query = asked.getURI().getRawQuery();
             URI uri = URI.create(settings.address() + path + (query == null ? "" : "?" + query));
             try {
-                Answer got = send(asked.getMethod(), uri, body, deadline);
-                CarriedResponse response = new CarriedResponse(got.status());
+                RawResponse got = send(asked.getMethod(), uri, body, deadline);
+                AdapterResponse response = new AdapterResponse(got.status());
                 got.headers().map().forEach((name, values) -> response.setHeader(name, values.get(0)));
                 response.setEntity(new ByteArrayEntity(got.body().getBytes(StandardCharsets.UTF_8)));
                 return response;
             } catch (DcsException e) {
-                throw new Carried(e);
+                throw new WrappedDcsException(e);
             }
         }
 

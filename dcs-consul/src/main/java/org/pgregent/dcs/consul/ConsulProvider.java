@@ -9,7 +9,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** Consul, by way of the agent on this machine or a server. */
+/** The DCS provider for Consul. It connects to the local Consul agent or directly to a Consul server. */
 public final class ConsulProvider implements DcsProvider {
 
     @Override
@@ -17,7 +17,7 @@ public final class ConsulProvider implements DcsProvider {
         return "consul";
     }
 
-    /** Half of it is what can be counted on (ADR 8), and that must outlast an election of the servers. */
+    /** Returns 8 s. Consul guarantees a lease for only half its ttl, and that half must outlast an election. */
     @Override
     public Duration shortestTtl() {
         return Duration.ofSeconds(8);
@@ -35,8 +35,8 @@ public final class ConsulProvider implements DcsProvider {
             return new ConsulDcs(settings, config.nodeName());
         } catch (IOException e) {
             throw new DcsRefusedException(
-                    config.section() + ".cacert, cert and key cannot be used: " + e.getMessage()
-                            + "; correct the files",
+                    "could not load the TLS files: " + e.getMessage() + "; check " + config.section()
+                            + ".cacert, cert and key",
                     e);
         }
     }

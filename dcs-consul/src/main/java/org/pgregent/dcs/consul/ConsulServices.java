@@ -11,8 +11,8 @@ import org.pgregent.dcs.spi.Service;
 import org.pgregent.dcs.spi.ServiceRegistry;
 
 /**
- * The services of the agent that is asked, which brings them into the catalogue. Ecwid's client knows no TLS name of a check, so the
- * registration is written here.
+ * Registers services with the Consul agent, which publishes them in the catalog. The request is built here because the
+ * consul-api library cannot set the TLS server name of a health check.
  */
 final class ConsulServices implements ServiceRegistry {
 
@@ -28,14 +28,15 @@ final class ConsulServices implements ServiceRegistry {
 
     @Override
     public void register(Service service, Duration timeout) throws DcsException {
-        ConsulHttp.Answer answer =
+        ConsulHttp.RawResponse answer =
                 http.put("/v1/agent/service/register", json(service).toString(), DcsDeadline.in(timeout));
         if (answer.status() == 400 && answer.body().contains("TLSServerName")) {
-            throw new DcsRefusedException(section + ".service_check_tls_server_name is not known to this Consul ("
-                    + answer.body().strip() + "); leave it out, or use Consul 1.9 or newer");
+            throw new DcsRefusedException(
+                    section + ".service_check_tls_server_name is not supported by this Consul version ("
+                            + answer.body().strip() + "); remove the setting, or use Consul 1.9 or newer");
         }
         if (answer.status() != 200) {
-            throw http.answers().failure(answer.status(), answer.body(), true);
+            throw http.errorClassifier().failure(answer.status(), answer.body(), true);
         }
     }
 
@@ -55,7 +56,7 @@ final class ConsulServices implements ServiceRegistry {
         json.addProperty("Address", service.host());
         json.addProperty("Port", service.port());
         json.add("Tags", tags);
-        // Others may put tags on it that are not ours to take away.
+        // Keep tags that other tools add to the service in the catalog.
         json.addProperty("EnableTagOverride", true);
         json.add("Check", check);
         return json;
@@ -64,9 +65,9 @@ final class ConsulServices implements ServiceRegistry {
     @Override
     public void deregister(String id, Duration timeout) throws DcsException {
         try {
-            http.ask(client -> client.agentServiceDeregister(ConsulHttp.encoded(id)), DcsDeadline.in(timeout));
+            http.call(client -> client.agentServiceDeregister(ConsulHttp.encoded(id)), DcsDeadline.in(timeout));
         } catch (DcsRefusedException e) {
-            // Newer agents say so with 404.
+            // Newer Consul versions answer 404 if the service is not registered, which is not an error here.
             if (!String.valueOf(e.getMessage()).contains("Unknown service")) {
                 throw e;
             }

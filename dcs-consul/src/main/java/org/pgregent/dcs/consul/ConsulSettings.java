@@ -1,24 +1,18 @@
 package org.pgregent.dcs.consul;
 
 import java.net.URI;
-import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.SettingsReader;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
-/**
- * The section {@code consul} of the configuration. Unknown keys are ignored; the agent warns of them.
- *
- * @param address scheme, host and port of the agent, nothing else
- * @param tls present if the scheme is https
- * @param watchMode how a watch may be answered; reads and writes that decide something never depend on it
- */
+/** The {@code consul} section of the configuration. Its {@code consistency} setting applies only to watches. */
 record ConsulSettings(
         String section,
         URI address,
@@ -34,12 +28,7 @@ record ConsulSettings(
         STALE
     }
 
-    /**
-     * How this node's service is listed.
-     *
-     * @param tags beside those that tell what it is at the moment, sorted
-     * @param checkInterval in Consul's own notation, such as {@code 5s}
-     */
+    /** The settings for registering this node as a Consul service; {@code tags} excludes the role tags. */
     record Registration(List<String> tags, String checkInterval, Optional<String> checkTlsServerName) {
         Registration {
             tags = tags.stream().sorted().toList();
@@ -58,163 +47,96 @@ record ConsulSettings(
     private static final Pattern DURATION = Pattern.compile("([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+");
 
     static ConsulSettings parse(String section, Map<String, Object> settings) throws DcsRefusedException {
-        return new Parser(section, settings).parse();
+        SettingsReader in = new SettingsReader(section, settings, DEFAULTS);
+        Optional<String> url = in.text("url");
+        URI address = url.isPresent() ? url(in, url.get()) : hostAndPort(in);
+        return in.check(new ConsulSettings(
+                section,
+                address,
+                secret(in, "token"),
+                address.getScheme().equals("https") ? Optional.of(tls(in)) : Optional.empty(),
+                in.text("dc"),
+                watchMode(in),
+                in.flag("register_service") ? Optional.of(registration(in)) : Optional.empty()));
     }
 
-    /** Without token and password. */
+    /** Omits the ACL token and the key password, so that the result can be logged. */
     @Override
     public String toString() {
         return section + " at " + address;
     }
 
-    private record Parser(String section, Map<String, Object> settings) {
-
-        ConsulSettings parse() throws DcsRefusedException {
-            URI address = text("url").isPresent() ? url(text("url").get()) : hostAndPort();
-            return new ConsulSettings(
-                    section,
-                    address,
-                    text("token"),
-                    address.getScheme().equals("https") ? Optional.of(tls()) : Optional.empty(),
-                    text("dc"),
-                    watchMode(),
-                    flag("register_service") ? Optional.of(registration()) : Optional.empty());
-        }
-
-        private URI url(String url) throws DcsRefusedException {
-            try {
-                URI given = URI.create(url.trim());
-                String scheme = String.valueOf(given.getScheme()).toLowerCase(Locale.ROOT);
-                boolean bare = given.getUserInfo() == null
-                        && (given.getPath() == null
-                                || given.getPath().isEmpty()
-                                || given.getPath().equals("/"))
-                        && given.getQuery() == null;
-                if ((scheme.equals("http") || scheme.equals("https")) && given.getHost() != null && bare) {
-                    return address("url", scheme, given.getHost(), given.getPort() < 0 ? port() : given.getPort());
-                }
-            } catch (IllegalArgumentException notAUrl) {
-                throw refused("url", "is '" + url + "'", "write http://host:port or https://host:port");
+    private static URI url(SettingsReader in, String url) throws DcsRefusedException {
+        try {
+            URI given = URI.create(url);
+            String scheme = String.valueOf(given.getScheme()).toLowerCase(Locale.ROOT);
+            boolean bare = given.getUserInfo() == null
+                    && (given.getPath() == null || given.getPath().matches("/?"))
+                    && given.getQuery() == null;
+            if (scheme.matches("https?") && given.getHost() != null && bare) {
+                return URI.create(
+                        scheme + "://" + given.getHost() + ":" + (given.getPort() < 0 ? port(in) : given.getPort()));
             }
-            // It might hold a password, so it is not shown.
-            throw refused("url", "is not of the form http://host:port", "write it so; a token goes to token");
+        } catch (IllegalArgumentException notAUrl) {
+            // Both messages omit the URL because it might contain a password.
+            throw in.refused("url", "is not a valid URL", "use the form http://host:port or https://host:port");
         }
+        throw in.refused(
+                "url",
+                "is not of the form http://host:port",
+                "give only scheme, host and port, and put an ACL token in " + in.section() + ".token");
+    }
 
-        private URI hostAndPort() throws DcsRefusedException {
-            String scheme = textOrDefault("scheme").toLowerCase(Locale.ROOT);
-            if (!scheme.equals("http") && !scheme.equals("https")) {
-                throw refused("scheme", "is '" + scheme + "'", "write http or https");
+    private static URI hostAndPort(SettingsReader in) throws DcsRefusedException {
+        String scheme = in.text("scheme").orElseThrow().toLowerCase(Locale.ROOT);
+        if (!scheme.matches("https?")) {
+            throw in.refused("scheme", "is '" + scheme + "'", "set it to http or https");
+        }
+        String host = in.text("host").orElseThrow();
+        try {
+            Optional<URI> address = HostPort.parseLenient(host, -1)
+                    .or(() -> HostPort.parseLenient(host, port(in)))
+                    .map(server -> URI.create(scheme + "://" + server));
+            if (address.isPresent() && address.get().getHost() != null) {
+                return address.get();
             }
-            String host = textOrDefault("host");
-            int colon = host.lastIndexOf(':');
-            boolean portless = colon < 0 || host.endsWith("]") || host.indexOf(':') != colon && !host.startsWith("[");
-            if (portless) {
-                return address("host", scheme, host, port());
-            }
-            return address("host", scheme, host.substring(0, colon), portOf("host", host.substring(colon + 1)));
+        } catch (IllegalArgumentException ignored) {
+            // The host is not valid in a URI; the throw below reports that as a configuration error.
         }
+        throw in.refused("host", "is '" + host + "'", "use the form host:port, with a port from 1 to 65535");
+    }
 
-        private int port() throws DcsRefusedException {
-            return portOf("port", textOrDefault("port"));
-        }
+    private static int port(SettingsReader in) {
+        return (int) in.number("port", 1, 65535, "use a number from 1 to 65535").orElse(1);
+    }
 
-        private int portOf(String key, String text) throws DcsRefusedException {
-            try {
-                int port = Integer.parseInt(text.trim());
-                if (port >= 1 && port <= 65535) {
-                    return port;
-                }
-            } catch (NumberFormatException e) {
-                throw refused(key, "has the port '" + text + "'", "write a number from 1 to 65535");
-            }
-            throw refused(key, "has the port '" + text + "'", "write a number from 1 to 65535");
+    private static TlsFiles tls(SettingsReader in) throws DcsRefusedException {
+        Optional<Path> cert = in.path("cert");
+        Optional<Path> key = in.path("key");
+        if (key.isPresent() && cert.isEmpty()) {
+            throw in.refused("key", "is set without cert", "set " + in.section() + ".cert to the certificate file");
         }
+        return new TlsFiles(in.path("cacert"), cert, key, secret(in, "key_password"), in.flag("verify"));
+    }
 
-        private URI address(String key, String scheme, String host, int port) throws DcsRefusedException {
-            String bare = host.startsWith("[") && host.endsWith("]") ? host.substring(1, host.length() - 1) : host;
-            String written = bare.indexOf(':') >= 0 ? "[" + bare + "]" : bare;
-            try {
-                URI address = URI.create(scheme + "://" + written + ":" + port);
-                if (address.getHost() != null) {
-                    return address;
-                }
-            } catch (IllegalArgumentException e) {
-                throw refused(key, "has the host '" + host + "'", "write host:port");
-            }
-            throw refused(key, "has the host '" + host + "'", "write host:port");
+    private static WatchMode watchMode(SettingsReader in) throws DcsRefusedException {
+        String mode = in.text("consistency").orElseThrow();
+        try {
+            return WatchMode.valueOf(mode.toUpperCase(Locale.ROOT));
+        } catch (IllegalArgumentException e) {
+            throw in.refused("consistency", "is '" + mode + "'", "set it to default, consistent or stale");
         }
+    }
 
-        private TlsFiles tls() throws DcsRefusedException {
-            Optional<Path> key = path("key");
-            if (key.isPresent() && text("cert").isEmpty()) {
-                throw refused("key", "is given without cert", "name the certificate in " + section + ".cert");
-            }
-            return new TlsFiles(path("cacert"), path("cert"), key, text("key_password"), flag("verify"));
+    private static Registration registration(SettingsReader in) {
+        String interval = in.text("service_check_interval").orElseThrow();
+        if (!DURATION.matcher(interval).matches()) {
+            in.problem("service_check_interval", "is '" + interval + "'", "set it to a duration such as 5s");
         }
+        return new Registration(in.list("service_tags"), interval, in.text("service_check_tls_server_name"));
+    }
 
-        private WatchMode watchMode() throws DcsRefusedException {
-            String mode = textOrDefault("consistency");
-            try {
-                return WatchMode.valueOf(mode.toUpperCase(Locale.ROOT));
-            } catch (IllegalArgumentException e) {
-                throw refused("consistency", "is '" + mode + "'", "write default, consistent or stale");
-            }
-        }
-
-        private Registration registration() throws DcsRefusedException {
-            String interval = textOrDefault("service_check_interval");
-            if (!DURATION.matcher(interval).matches()) {
-                throw refused("service_check_interval", "is '" + interval + "'", "write a time such as 5s");
-            }
-            return new Registration(list("service_tags"), interval, text("service_check_tls_server_name"));
-        }
-
-        private Optional<String> text(String key) throws DcsRefusedException {
-            Object value = settings.get(key);
-            if (value instanceof Map || value instanceof List) {
-                throw refused(key, "is not a single value", "write one text");
-            }
-            return Optional.ofNullable(value).map(String::valueOf).filter(text -> !text.isBlank());
-        }
-
-        private Optional<Path> path(String key) throws DcsRefusedException {
-            try {
-                return text(key).map(Path::of);
-            } catch (InvalidPathException e) {
-                throw refused(key, "is not a path", "name a file");
-            }
-        }
-
-        private String textOrDefault(String key) throws DcsRefusedException {
-            return text(key).orElse(String.valueOf(DEFAULTS.get(key)));
-        }
-
-        private boolean flag(String key) throws DcsRefusedException {
-            String text = textOrDefault(key);
-            return switch (text.trim().toLowerCase(Locale.ROOT)) {
-                case "true", "yes", "on", "1" -> true;
-                case "false", "no", "off", "0" -> false;
-                default -> throw refused(key, "is '" + text + "'", "write true or false");
-            };
-        }
-
-        /** A list, or a text with commas. */
-        private List<String> list(String key) throws DcsRefusedException {
-            Object value = settings.get(key);
-            List<String> items = new ArrayList<>();
-            if (value instanceof List<?> list) {
-                list.forEach(item -> items.add(String.valueOf(item).trim()));
-            } else {
-                for (String item : text(key).orElse("").split(",")) {
-                    items.add(item.trim());
-                }
-            }
-            items.removeIf(String::isEmpty);
-            return items;
-        }
-
-        private DcsRefusedException refused(String key, String what, String remedy) {
-            return new DcsRefusedException(section + "." + key + " " + what + "; " + remedy);
-        }
+    private static Optional<String> secret(SettingsReader in, String key) {
+        return in.verbatim(key).filter(text -> !text.isBlank());
     }
 }

@@ -20,17 +20,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Conditional writes of one key, each one transaction: a check of what is expected, a delete, and the write. The delete is there for
- * two reasons: a write of the value that is there already would move neither index nor watch, and a key that is bound to one session
- * could not be bound to another. No reader sees the key missing in between.
+ * Writes a key conditionally, in one Consul transaction: check the precondition, delete the key, write it. Without the
+ * delete, rewriting an unchanged value would neither advance the index nor trigger watches, and a key locked by one
+ * session could not move to another. The transaction is atomic, so no reader sees the key missing.
  */
 final class KeyWriter {
 
     private static final Logger LOG = LoggerFactory.getLogger(KeyWriter.class);
 
-    /**
-     * A request may have 512 KiB ({@code txn_max_req_len}), of which the value takes four thirds; the rest is for three times the key.
-     */
+    /** The largest value that, in Base64 and with its key, fits Consul's {@code txn_max_req_len} of 512 KiB. */
     static final int VALUE_BYTES_MAX = 380 * 1024;
 
     private final ConsulHttp http;
@@ -44,10 +42,10 @@ final class KeyWriter {
     WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, DcsDeadline deadline)
             throws DcsException {
         if (value.length > VALUE_BYTES_MAX) {
-            throw new DcsRefusedException("the value of " + key + " has " + value.length + " bytes, Consul takes "
-                    + VALUE_BYTES_MAX + " at most in a transaction");
+            throw new DcsRefusedException("the value of " + key + " has " + value.length
+                    + " bytes, but Consul accepts at most " + VALUE_BYTES_MAX + " in a transaction");
         }
-        JsonArray operations = checked(key, expect);
+        JsonArray operations = preconditionOperations(key, expect);
         operations.add(operation("delete", key));
         JsonObject write = operation(lease.isPresent() ? "lock" : "set", key);
         write.getAsJsonObject("KV").addProperty("Value", Base64.getEncoder().encodeToString(value));
@@ -57,12 +55,12 @@ final class KeyWriter {
     }
 
     WriteResult delete(String key, Expect expect, DcsDeadline deadline) throws DcsException {
-        JsonArray operations = checked(key, expect);
+        JsonArray operations = preconditionOperations(key, expect);
         operations.add(operation("delete", key));
         return run(key, expect, operations, deadline);
     }
 
-    private static JsonArray checked(String key, Expect expect) {
+    private static JsonArray preconditionOperations(String key, Expect expect) {
         JsonArray operations = new JsonArray();
         if (expect instanceof Expect.Absent) {
             operations.add(operation("check-not-exists", key));
@@ -82,27 +80,27 @@ final class KeyWriter {
         try {
             return Long.parseLong(version.token());
         } catch (NumberFormatException e) {
-            throw new IllegalArgumentException("not a version of this store: " + version, e);
+            throw new IllegalArgumentException("the version is not a Consul index: " + version, e);
         }
     }
 
     private static JsonObject operation(String verb, String key) {
         JsonObject kv = new JsonObject();
         kv.addProperty("Verb", verb);
-        kv.addProperty("Key", Keys.inConsul(key));
+        kv.addProperty("Key", Keys.toConsulKey(key));
         JsonObject operation = new JsonObject();
         operation.add("KV", kv);
         return operation;
     }
 
     private WriteResult run(String key, Expect expect, JsonArray operations, DcsDeadline deadline) throws DcsException {
-        ConsulHttp.Answer answer = http.put("/v1/txn", operations.toString(), deadline);
+        ConsulHttp.RawResponse answer = http.put("/v1/txn", operations.toString(), deadline);
         if (answer.status() != 200 && answer.status() != 409) {
-            throw http.answers().failure(answer.status(), answer.body(), true);
+            throw http.errorClassifier().failure(answer.status(), answer.body(), true);
         }
         JsonObject body = parsed(answer.body());
         if (answer.status() == 200) {
-            return new WriteResult.Written(written(body, expect));
+            return new WriteResult.Written(writtenVersion(body, expect));
         }
         return notWritten(key, expect, body.get("Errors"), deadline);
     }
@@ -111,12 +109,12 @@ final class KeyWriter {
         try {
             return JsonParser.parseString(body).getAsJsonObject();
         } catch (JsonParseException | IllegalStateException e) {
-            throw new DcsIndeterminateException("Consul answers a transaction with something else than JSON", e);
+            throw new DcsIndeterminateException("Consul's response to a transaction is not valid JSON", e);
         }
     }
 
-    /** The last result is the write's; a delete has none, and what it has deleted is told by what it was expected to be. */
-    private static Version written(JsonObject body, Expect expect) {
+    /** Returns the key's new version. If the response has no results, returns the version in {@code expect}. */
+    private static Version writtenVersion(JsonObject body, Expect expect) {
         JsonElement results = body.get("Results");
         if (results != null
                 && results.isJsonArray()
@@ -128,7 +126,7 @@ final class KeyWriter {
         return expect instanceof Expect.At at ? at.version() : new Version("gone");
     }
 
-    /** A transaction with an error is undone as a whole. */
+    /** Interprets the errors of a failed transaction. Consul has rolled back the whole transaction. */
     private WriteResult notWritten(String key, Expect expect, JsonElement errors, DcsDeadline deadline)
             throws DcsException {
         boolean unexpected = false;
@@ -136,10 +134,10 @@ final class KeyWriter {
         for (JsonElement element : errors.getAsJsonArray()) {
             JsonObject error = element.getAsJsonObject();
             String what = error.get("What").getAsString();
-            if (Answers.deniesPermission(what)) {
-                throw http.answers().failure(403, what + " (" + key + ")", true);
+            if (ErrorClassifier.deniesPermission(what)) {
+                throw http.errorClassifier().failure(403, what + " (" + key + ")", true);
             }
-            // Consul tells why in words only.
+            // Consul provides no error code, so the error text has to be matched.
             leaseGone |= what.contains("invalid session");
             unexpected |=
                     !(expect instanceof Expect.Anything) && error.get("OpIndex").getAsInt() == 0;
@@ -150,14 +148,14 @@ final class KeyWriter {
         if (unexpected) {
             return new WriteResult.Conflict(current(key, deadline));
         }
-        throw new DcsUnavailableException("Consul has not written " + key + ": " + errors);
+        throw new DcsUnavailableException("Consul rolled back the transaction on " + key + ": " + errors);
     }
 
     private Optional<Version> current(String key, DcsDeadline deadline) throws DcsException {
         try {
             return keys.current(key, deadline);
         } catch (DcsUnavailableException e) {
-            LOG.debug("cannot read the current version of {} after a conflict", key, e);
+            LOG.debug("Could not read the current version of {} after a write conflict", key, e);
             return Optional.empty();
         }
     }

@@ -12,7 +12,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Version;
 
-/** Our keys as Consul has them: without the first slash, their version is the index of their last write. */
+/** Reads keys from Consul. Consul's keys have no leading slash, and a key's version is its {@code ModifyIndex}. */
 final class Keys {
 
     private final ConsulHttp http;
@@ -23,11 +23,11 @@ final class Keys {
         this.settings = settings;
     }
 
-    static String inConsul(String key) {
+    static String toConsulKey(String key) {
         return key.startsWith("/") ? key.substring(1) : key;
     }
 
-    static String ours(String key) {
+    static String fromConsulKey(String key) {
         return "/" + key;
     }
 
@@ -35,22 +35,21 @@ final class Keys {
         return new Version(Long.toString(index));
     }
 
-    /** As of one moment, not before this call: the servers' leader makes sure with a majority that it is still the leader. */
+    /** Reads an atomic, up-to-date snapshot, using Consul's consistent mode. */
     DcsSnapshot readAll(String prefix, DcsDeadline deadline) throws DcsException {
         TreeMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
-        for (GetBinaryValue value : read(inConsul(prefix) + "/", deadline)) {
-            // What others made as a folder is no key.
+        for (GetBinaryValue value : read(toConsulKey(prefix) + "/", deadline)) {
+            // Skip entries that end with a slash: other tools create them as directory placeholders.
             if (!value.getKey().endsWith("/")) {
-                entries.put(ours(value.getKey()), entry(value));
+                entries.put(fromConsulKey(value.getKey()), entry(value));
             }
         }
         return new DcsSnapshot(entries);
     }
 
-    /** What the key is now, for a caller that expected it otherwise. */
     Optional<Version> current(String key, DcsDeadline deadline) throws DcsException {
-        return read(inConsul(key), deadline).stream()
-                .filter(value -> value.getKey().equals(inConsul(key)))
+        return read(toConsulKey(key), deadline).stream()
+                .filter(value -> value.getKey().equals(toConsulKey(key)))
                 .map(value -> version(value.getModifyIndex()))
                 .findFirst();
     }
@@ -58,7 +57,7 @@ final class Keys {
     private List<GetBinaryValue> read(String prefix, DcsDeadline deadline) throws DcsException {
         QueryParams consistent = new QueryParams(settings.datacenter().orElse(null), ConsistencyMode.CONSISTENT);
         @Nullable
-        List<GetBinaryValue> values = http.ask(
+        List<GetBinaryValue> values = http.call(
                         client -> client.getKVBinaryValues(ConsulHttp.encoded(prefix), consistent), deadline)
                 .getValue();
         return values == null ? List.of() : values;

@@ -20,21 +20,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A lease is a session with half of its ttl: Consul promises to keep a session for its TTL, and does keep it for twice that. Only the
- * promise counts, so half of a lease is slack.
- *
- * <p>Consul's own renewal is written nowhere: the server that believes to be the leader sets a timer in its memory. So each
- * renewal first has that leader make sure with a majority that it is the leader. From then on there are only two kinds of
- * leaders: this one, which sets its timer, and later ones, which begin with all timers anew. See ADR 8.
+ * Implements leases as Consul sessions. Consul keeps a session for twice the session's TTL, so a 30 s lease is a
+ * session with a TTL of 15 s. Only the first 15 s are guaranteed; the rest is reported as {@link Lease#slack}. Consul
+ * does not replicate renewals, so each renewal starts with a consistent read, which a deposed Consul leader cannot
+ * answer. See ADR 8 for the proof.
  */
 final class Sessions {
 
     private static final Logger LOG = LoggerFactory.getLogger(Sessions.class);
 
-    /** @param sinceNanos before the latest renewal that was confirmed */
-    private record Kept(Duration sessionTtl, long sinceNanos) {
+    /** A session of this process; {@code sinceNanos} is the time just before its last confirmed renewal was sent. */
+    private record HeldSession(Duration sessionTtl, long sinceNanos) {
 
-        /** Its timer may be about to go off, or have gone off and the end be under way: no renewal can be trusted any more. */
+        /** Whether the last renewal is over 1.5 session TTLs old, too close to Consul's expiry at 2 TTLs. */
         boolean isOverdue(long nowNanos) {
             return nowNanos - sinceNanos > sessionTtl.toNanos() * 3 / 2;
         }
@@ -42,7 +40,7 @@ final class Sessions {
 
     private final ConsulHttp http;
     private final ConsulSettings settings;
-    private final Map<String, Kept> kept = new ConcurrentHashMap<>();
+    private final Map<String, HeldSession> heldSessions = new ConcurrentHashMap<>();
 
     Sessions(ConsulHttp http, ConsulSettings settings) {
         this.http = http;
@@ -56,37 +54,37 @@ final class Sessions {
         session.setTtl(inSeconds(sessionTtl));
         session.setBehavior(Session.Behavior.DELETE);
         session.setLockDelay(0);
-        // Not those of the section: one that fails would free the keys while their holder still relies on them.
+        // Ignore consul.checks: a failing health check would release the keys while their holder still relies on them.
         session.setChecks(List.of());
         long before = System.nanoTime();
         String id;
         try {
-            id = http.ask(client -> client.sessionCreate(session, inDatacenter()), deadline)
+            id = http.call(client -> client.sessionCreate(session, inDatacenter()), deadline)
                     .getValue();
         } catch (DcsException e) {
-            throw explained(e, sessionTtl, ttl);
+            throw explainTtlError(e, sessionTtl, ttl);
         }
         if (id == null) {
-            throw new DcsIndeterminateException("Consul answers without a session's id");
+            throw new DcsIndeterminateException("Consul's response to creating a session contains no session ID");
         }
-        kept.put(id, new Kept(sessionTtl, before));
+        heldSessions.put(id, new HeldSession(sessionTtl, before));
         return new Lease(id, sessionTtl.multipliedBy(2), sessionTtl);
     }
 
-    private DcsException explained(DcsException failure, Duration sessionTtl, Duration ttl) {
+    private DcsException explainTtlError(DcsException failure, Duration sessionTtl, Duration ttl) {
         String text = String.valueOf(failure.getMessage());
         if (text.contains("Invalid Session TTL")) {
             return new DcsRefusedException(
-                    "Consul at " + settings.address() + " grants no session of " + inSeconds(sessionTtl)
-                            + ", the half of ttl " + inSeconds(ttl) + " (" + text
-                            + "); raise ttl to twice session_ttl_min of the servers, which is 10s by default, or lower"
+                    "Consul at " + settings.address() + " refused a session TTL of " + inSeconds(sessionTtl)
+                            + ", which is half of ttl " + inSeconds(ttl) + " (" + text
+                            + "); raise ttl to twice the Consul servers' session_ttl_min (10s by default), or lower"
                             + " session_ttl_min on all servers",
                     failure);
         }
         return failure;
     }
 
-    /** Consul's notation, as others write it: {@code 15.0s}. */
+    /** Formats a duration in seconds for Consul's API, such as {@code 15.0s}. */
     static String inSeconds(Duration duration) {
         BigDecimal seconds = BigDecimal.valueOf(duration.toMillis(), 3).stripTrailingZeros();
         return (seconds.scale() < 1 ? seconds.setScale(1, RoundingMode.UNNECESSARY) : seconds).toPlainString() + "s";
@@ -98,50 +96,53 @@ final class Sessions {
             return false;
         }
         if (isOverdue(lease)) {
-            return ended(lease, deadline);
+            return revokeOverdue(lease, deadline);
         }
-        Session renewed = http.ask(client -> client.renewSession(lease.id(), inDatacenter()), deadline)
+        Session renewed = http.call(client -> client.renewSession(lease.id(), inDatacenter()), deadline)
                 .getValue();
         if (renewed == null) {
-            // A server that has just become the leader may not know all it has to know yet.
+            // A newly elected Consul leader may not know the session yet, so confirm with a consistent read.
             if (!exists(lease, deadline)) {
                 return false;
             }
-            throw new DcsUnavailableException("session " + lease.id() + " was not renewed by a leader just elected");
+            throw new DcsUnavailableException("Consul did not renew session " + lease.id()
+                    + " although it exists; the Consul leader may have just changed");
         }
-        Kept former = kept.get(lease.id());
+        HeldSession former = heldSessions.get(lease.id());
         if (former == null || isOverdue(lease)) {
-            return ended(lease, deadline);
+            return revokeOverdue(lease, deadline);
         }
-        kept.put(lease.id(), new Kept(former.sessionTtl(), before));
+        heldSessions.put(lease.id(), new HeldSession(former.sessionTtl(), before));
         return true;
     }
 
     private boolean isOverdue(Lease lease) {
-        Kept known = kept.get(lease.id());
+        HeldSession known = heldSessions.get(lease.id());
         return known == null || known.isOverdue(System.nanoTime());
     }
 
-    private boolean ended(Lease lease, DcsDeadline deadline) throws DcsException {
-        LOG.info("session {} was not renewed for too long to be trusted; ending it", lease.id());
+    private boolean revokeOverdue(Lease lease, DcsDeadline deadline) throws DcsException {
+        LOG.info(
+                "Destroying Consul session {} and its keys: it was not renewed in time and may be expiring",
+                lease.id());
         revoke(lease, deadline);
         return false;
     }
 
     private boolean exists(Lease lease, DcsDeadline deadline) throws DcsException {
         QueryParams consistent = new QueryParams(settings.datacenter().orElse(null), ConsistencyMode.CONSISTENT);
-        boolean found = http.ask(client -> client.getSessionInfo(lease.id(), consistent), deadline)
+        boolean found = http.call(client -> client.getSessionInfo(lease.id(), consistent), deadline)
                         .getValue()
                 != null;
         if (!found) {
-            kept.remove(lease.id());
+            heldSessions.remove(lease.id());
         }
         return found;
     }
 
     void revoke(Lease lease, DcsDeadline deadline) throws DcsException {
-        http.ask(client -> client.sessionDestroy(lease.id(), inDatacenter()), deadline);
-        kept.remove(lease.id());
+        http.call(client -> client.sessionDestroy(lease.id(), inDatacenter()), deadline);
+        heldSessions.remove(lease.id());
     }
 
     private QueryParams inDatacenter() {

@@ -25,7 +25,7 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Service;
 
-/** A server that refuses every request without a token. */
+/** Tests the client against a Consul server with ACLs enabled, which rejects every request without a valid token. */
 @Tag("long")
 @Timeout(120)
 class ConsulAclIT {
@@ -49,7 +49,7 @@ class ConsulAclIT {
         Optional.ofNullable(consul).ifPresent(ConsulServer::close);
     }
 
-    private static Dcs with(String token) throws Exception {
+    private static Dcs connectWithToken(String token) throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         section.put("token", token);
         section.put("register_service", true);
@@ -57,9 +57,9 @@ class ConsulAclIT {
     }
 
     @Test
-    void aWrongTokenIsRefusedWithoutShowingIt() throws Exception {
-        try (Dcs dcs = with(WRONG)) {
-            for (Runs each : List.<Runs>of(
+    void rejectsAWrongTokenWithoutRevealingIt() throws Exception {
+        try (Dcs dcs = connectWithToken(WRONG)) {
+            for (DcsCall each : List.<DcsCall>of(
                     () -> dcs.readAll("/service/main", CALL),
                     () -> dcs.grant(CALL, CALL),
                     () -> dcs.put("/service/main/a", new byte[1], Expect.anything(), Optional.empty(), CALL))) {
@@ -71,14 +71,17 @@ class ConsulAclIT {
         }
     }
 
-    private interface Runs {
+    private interface DcsCall {
         void run() throws Exception;
     }
 
-    /** A token needs no more rights than the documentation lists. */
+    /**
+     * The client must work with an ACL token that has only Patroni's permissions: write access to the cluster's keys,
+     * to its service and to sessions.
+     */
     @Test
-    void theRightsThatPatroniNeedsAreEnough() throws Exception {
-        try (Dcs dcs = with(limited())) {
+    void thePermissionsThatPatroniNeedsAreSufficient() throws Exception {
+        try (Dcs dcs = connectWithToken(createLimitedToken())) {
             Lease lease = dcs.grant(CALL, CALL);
             assertThat(dcs.renew(lease, CALL)).isTrue();
             assertThat(dcs.put("/service/main/leader", new byte[1], Expect.absent(), Optional.of(lease), CALL)
@@ -108,7 +111,7 @@ class ConsulAclIT {
         }
     }
 
-    private static String limited() throws Exception {
+    private static String createLimitedToken() throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         try (ConsulHttp http = new ConsulHttp(ConsulSettings.parse("consul", section))) {
             JsonObject policy = new JsonObject();

@@ -11,7 +11,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 
-/** Runs the store contract on three servers. */
+/** Runs the DCS contract tests against a cluster of three Consul servers. */
 class ConsulContractIT extends DcsContract {
 
     @TempDir
@@ -24,7 +24,10 @@ class ConsulContractIT extends DcsContract {
 
     private record Servers(ConsulServer consul, AtomicInteger turn) implements DcsFixture {
 
-        /** Each agent process makes its own session. The keys of the former one go when its time is over. */
+        /**
+         * Claims every optional DCS ability except resuming a lease after an agent restart. A restarted agent creates a
+         * new Consul session, and the old session's keys are deleted when that session expires.
+         */
         @Override
         public Set<Ability> abilities() {
             EnumSet<Ability> abilities = EnumSet.allOf(Ability.class);

@@ -28,7 +28,10 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Measures when sessions really end, as ADR 8 needs it, and checks that a server without a majority never confirms a renewal. */
+/**
+ * Measures when Consul sessions actually expire (see ADR 8), and checks that a Consul server without a quorum never
+ * confirms a lease renewal.
+ */
 @Tag("long")
 @Timeout(600)
 class ConsulExpiryIT {
@@ -50,11 +53,11 @@ class ConsulExpiryIT {
         consul.close();
     }
 
-    private static void eventually(String what, Callable<Boolean> question) throws Exception {
-        long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+    private static void eventually(String what, Callable<Boolean> condition) throws Exception {
+        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             try {
-                if (question.call()) {
+                if (condition.call()) {
                     return;
                 }
             } catch (DcsException notYet) {
@@ -65,31 +68,36 @@ class ConsulExpiryIT {
         }
     }
 
-    /** Repeats the question until there is an answer: on a busy machine the servers may be electing a leader. */
-    private static <T> T answered(Callable<T> question) throws Exception {
+    /**
+     * Retries the call until it throws no DcsException. On a busy machine, the Consul servers may be electing a leader.
+     */
+    private static <T> T retryUntilAnswered(Callable<T> call) throws Exception {
         AtomicReference<T> answer = new AtomicReference<>();
         eventually("an answer", () -> {
-            answer.set(question.call());
+            answer.set(call.call());
             return true;
         });
         return answer.get();
     }
 
-    /** @param sinceNanos taken before the last renewal was sent */
-    private record Held(Lease lease, long sinceNanos) {}
+    /**
+     * @param sinceNanos the {@code System.nanoTime()} just before the last renewal was sent
+     */
+    private record HeldLease(Lease lease, long sinceNanos) {}
 
     /**
-     * Makes a lease with a key on it and renews it. Repeated if this machine is frozen until the lease is over. If it ends
-     * earlier, the test fails.
+     * Grants a lease, attaches the key to it and renews it. Retries if the test machine stalled for so long that the
+     * lease expired meanwhile. Fails the test if the lease expired sooner than {@code lease.safeTtl()}, its guaranteed
+     * minimum lifetime.
      */
-    private static Held hold(Dcs dcs, String key, Duration ttl) throws Exception {
-        AtomicReference<Held> held = new AtomicReference<>();
+    private static HeldLease hold(Dcs dcs, String key, Duration ttl) throws Exception {
+        AtomicReference<HeldLease> held = new AtomicReference<>();
         eventually("a lease with " + key, () -> {
             long granting = System.nanoTime();
             Lease lease = dcs.grant(ttl, CALL);
             byte[] value = "x".getBytes(StandardCharsets.UTF_8);
             WriteResult result = dcs.put(key, value, Expect.anything(), Optional.of(lease), CALL);
-            held.set(new Held(lease, System.nanoTime()));
+            held.set(new HeldLease(lease, System.nanoTime()));
             if (result.written() && dcs.renew(lease, CALL)) {
                 return true;
             }
@@ -101,8 +109,11 @@ class ConsulExpiryIT {
         return held.get();
     }
 
-    /** For each deleted key: how many session TTLs after {@code since} it was first missing. */
-    private static List<Double> livesOf(Map<String, Lease> leases, Map<String, Long> since, Dcs observer)
+    /**
+     * Waits until the keys of all given leases have expired. Returns the lifetime of each key, measured from its start
+     * time in {@code since} and divided by the Consul session TTL.
+     */
+    private static List<Double> awaitLifetimes(Map<String, Lease> leases, Map<String, Long> since, Dcs observer)
             throws Exception {
         List<Double> lives = new ArrayList<>();
         Map<String, Lease> left = new HashMap<>(leases);
@@ -134,18 +145,18 @@ class ConsulExpiryIT {
     }
 
     @Test
-    void twentySessionsLiveForTheirTtlAtLeast() throws Exception {
+    void sessionsDoNotExpireBeforeTheirTtl() throws Exception {
         try (Dcs dcs = consul.connect(0, "n1", Duration.ofSeconds(2));
                 Dcs observer = consul.connect(1, "n2", Duration.ofSeconds(2))) {
             Map<String, Lease> leases = new HashMap<>();
             Map<String, Long> since = new HashMap<>();
             for (int i = 0; i < 20; i++) {
                 String key = "/expiry/k" + i;
-                Held held = hold(dcs, key, Duration.ofSeconds(i % 2 == 0 ? 5 : 8));
+                HeldLease held = hold(dcs, key, Duration.ofSeconds(i % 2 == 0 ? 5 : 8));
                 since.put(key, held.sinceNanos());
                 leases.put(key, held.lease());
             }
-            report("left alone", livesOf(leases, since, observer));
+            report("left alone", awaitLifetimes(leases, since, observer));
         }
     }
 
@@ -159,12 +170,12 @@ class ConsulExpiryIT {
             Map<String, Long> since = new HashMap<>();
             for (int i = 0; i < 5; i++) {
                 String key = "/election/k" + i;
-                Held held = hold(dcs, key, Duration.ofSeconds(4));
+                HeldLease held = hold(dcs, key, Duration.ofSeconds(4));
                 since.put(key, held.sinceNanos());
                 leases.put(key, held.lease());
             }
             consul.kill(leader);
-            report("counted from before their leader was killed", livesOf(leases, since, observer));
+            report("counted from before their leader was killed", awaitLifetimes(leases, since, observer));
         } finally {
             consul.start(leader);
             consul.awaitServing();
@@ -173,7 +184,7 @@ class ConsulExpiryIT {
 
     @Test
     void aRestartOfAllServersResetsSessionTimers() throws Exception {
-        // Long enough that no session ends before all servers are killed.
+        // The TTL is long enough that no session expires before all servers are killed.
         Duration ttl = Duration.ofSeconds(14);
         try (Dcs dcs = consul.connect(0, "n1", ttl)) {
             Map<String, Lease> leases = new HashMap<>();
@@ -186,27 +197,33 @@ class ConsulExpiryIT {
             leases.keySet().forEach(key -> since.put(key, System.nanoTime()));
             consul.startAll();
             consul.awaitServing();
-            report("counted from before the servers' restart", livesOf(leases, since, dcs));
-        }
-    }
-
-    /** A session that is overdue but still exists is ended, not renewed. */
-    @Test
-    void aSessionThatIsOverdueIsEndedNotRenewed() throws Exception {
-        try (Dcs dcs = consul.connect(0, "n1", Duration.ofSeconds(8))) {
-            Lease lease = hold(dcs, "/overdue/a", Duration.ofSeconds(8)).lease();
-            TimeUnit.MILLISECONDS.sleep(lease.slack().toMillis() * 3 / 2 + 50);
-            assertThat(answered(() -> dcs.renew(lease, CALL))).isFalse();
-            assertThat(answered(() -> dcs.readAll("/overdue", CALL)).entries()).isEmpty();
+            report("counted from before the servers' restart", awaitLifetimes(leases, since, dcs));
         }
     }
 
     /**
-     * A leader is frozen while the others elect a new one and a session ends. When it goes on, renewals are waiting in its
-     * socket. The test only reports what Consul's own renewal call answers then; the agent's must not succeed.
+     * When the client is asked to renew a lease whose last renewal was more than 1.5 session TTLs ago, it must destroy
+     * the Consul session and report the lease as lost, even if Consul still has the session.
      */
     @Test
-    void aLeaderThatSleptConfirmsNothing() throws Exception {
+    void anOverdueSessionIsDestroyedInsteadOfRenewed() throws Exception {
+        try (Dcs dcs = consul.connect(0, "n1", Duration.ofSeconds(8))) {
+            Lease lease = hold(dcs, "/overdue/a", Duration.ofSeconds(8)).lease();
+            TimeUnit.MILLISECONDS.sleep(lease.slack().toMillis() * 3 / 2 + 50);
+            assertThat(retryUntilAnswered(() -> dcs.renew(lease, CALL))).isFalse();
+            assertThat(retryUntilAnswered(() -> dcs.readAll("/overdue", CALL)).entries())
+                    .isEmpty();
+        }
+    }
+
+    /**
+     * A Consul server that has lost leadership without noticing must not make the agent believe that an expired lease
+     * was renewed. The test freezes the Consul leader until the other servers have elected a new one and expired the
+     * session, sends renewals to the frozen server, and resumes it. For comparison, the test prints how many raw Consul
+     * renewal requests that server confirmed.
+     */
+    @Test
+    void aDeposedConsulLeaderConfirmsNoRenewal() throws Exception {
         int confirmedByConsul = 0;
         int rounds = 3;
         int each = 20;
@@ -217,7 +234,7 @@ class ConsulExpiryIT {
                     Dcs observer = consul.connect((leader + 1) % 3, "n2", Duration.ofSeconds(2));
                     ConsulHttp raw = new ConsulHttp(ConsulSettings.parse("consul", consul.section(leader)))) {
                 Lease lease = hold(dcs, key, Duration.ofSeconds(4)).lease();
-                List<CompletableFuture<ConsulHttp.Answer>> plain = new ArrayList<>();
+                List<CompletableFuture<ConsulHttp.RawResponse>> plain = new ArrayList<>();
                 CompletableFuture<Boolean> renewed;
                 consul.process(leader).freeze();
                 try {
@@ -225,20 +242,21 @@ class ConsulExpiryIT {
                             "the key goes",
                             () -> observer.readAll("/slept", CALL).get(key).isEmpty());
                     for (int i = 0; i < each; i++) {
-                        plain.add(inBackground(() ->
-                                raw.put("/v1/session/renew/" + lease.id(), "", DcsDeadline.in(ConsulServer.PATIENCE))));
+                        plain.add(inBackground(() -> raw.put(
+                                "/v1/session/renew/" + lease.id(), "", DcsDeadline.in(ConsulServer.WAIT_TIMEOUT))));
                     }
-                    renewed = inBackground(() -> dcs.renew(lease, ConsulServer.PATIENCE));
+                    renewed = inBackground(() -> dcs.renew(lease, ConsulServer.WAIT_TIMEOUT));
                     TimeUnit.MILLISECONDS.sleep(300);
                 } finally {
                     consul.process(leader).thaw();
                 }
-                // No answer is right, too.
+                // The session has expired, so the renewal must not return true. It may return false or throw an
+                // exception.
                 assertThat(renewed.handle((yes, failure) -> failure == null && yes)
                                 .get(90, TimeUnit.SECONDS))
                         .as("round %s", round)
                         .isFalse();
-                for (CompletableFuture<ConsulHttp.Answer> one : plain) {
+                for (CompletableFuture<ConsulHttp.RawResponse> one : plain) {
                     if (one.handle((answer, failure) -> failure == null && answer.status() == 200)
                             .get(90, TimeUnit.SECONDS)) {
                         confirmedByConsul++;

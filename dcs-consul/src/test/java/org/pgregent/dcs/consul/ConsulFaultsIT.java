@@ -32,7 +32,10 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.testkit.TcpProxy;
 
-/** A proxy between the client and one server resets, swallows and delays data, and half-closes connections. */
+/**
+ * Tests network faults with a TCP proxy between the client and a Consul server: resets, lost data, delays and
+ * half-closed connections.
+ */
 @Tag("long")
 @Timeout(180)
 class ConsulFaultsIT {
@@ -40,7 +43,7 @@ class ConsulFaultsIT {
     private static final Duration CALL = Duration.ofSeconds(30);
     private static final Duration SHORT = Duration.ofMillis(800);
 
-    /** The timeout of a call, plus time for a busy machine. */
+    /** The longest that a failing call may take: its timeout plus a margin for a busy machine. */
     private static final Duration IN_TIME = SHORT.plusSeconds(10);
 
     @TempDir
@@ -84,7 +87,10 @@ class ConsulFaultsIT {
                 () -> dcs.renew(lease, SHORT));
     }
 
-    /** Each call must fail in time and with a documented exception, and succeed again when the network is repaired. */
+    /**
+     * Asserts that each DCS call fails in time with a documented exception, and that a renewal succeeds once the
+     * network is restored.
+     */
     private void assertFailThenRecover(Lease lease) throws Exception {
         for (Callable<?> call : calls(lease)) {
             long start = System.nanoTime();
@@ -92,15 +98,15 @@ class ConsulFaultsIT {
             assertThat(failure).isInstanceOf(DcsException.class).isNotInstanceOf(DcsRefusedException.class);
             assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(IN_TIME);
         }
-        network.pass();
+        network.restore();
         eventually("the lease is renewed", () -> dcs.renew(lease, CALL));
     }
 
-    private static void eventually(String what, Callable<Boolean> question) throws Exception {
-        long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+    private static void eventually(String what, Callable<Boolean> condition) throws Exception {
+        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             try {
-                if (question.call()) {
+                if (condition.call()) {
                     return;
                 }
             } catch (DcsUnavailableException | DcsIndeterminateException notYet) {
@@ -112,21 +118,21 @@ class ConsulFaultsIT {
     }
 
     @Test
-    void aDroppedNetwork() throws Exception {
+    void recoversFromDroppedConnections() throws Exception {
         Lease lease = dcs.grant(Duration.ofSeconds(60), CALL);
         network.drop();
         assertFailThenRecover(lease);
     }
 
     @Test
-    void aBlackHole() throws Exception {
+    void recoversFromANetworkBlackHole() throws Exception {
         Lease lease = dcs.grant(Duration.ofSeconds(60), CALL);
         network.blackHole();
         assertFailThenRecover(lease);
     }
 
     @Test
-    void aHalfClosedConnection() throws Exception {
+    void recoversFromAHalfClosedConnection() throws Exception {
         Lease lease = dcs.grant(Duration.ofSeconds(60), CALL);
         network.halfClose();
         for (Callable<?> call : calls(lease)) {
@@ -135,12 +141,12 @@ class ConsulFaultsIT {
                     .as("%s", failure)
                     .isTrue();
         }
-        network.pass();
+        network.restore();
         eventually("the lease is renewed", () -> dcs.renew(lease, CALL));
     }
 
     @Test
-    void aSlowNetwork() throws Exception {
+    void timesOutOnASlowNetworkAndRecovers() throws Exception {
         Lease lease = dcs.grant(Duration.ofSeconds(60), CALL);
         network.delay(SHORT.multipliedBy(2));
         long start = System.nanoTime();
@@ -150,9 +156,12 @@ class ConsulFaultsIT {
         eventually("the lease is renewed", () -> dcs.renew(lease, CALL));
     }
 
-    /** A write that was given up may still arrive. It expects an old version then, so it changes nothing. */
+    /**
+     * A create-if-absent write that timed out may still reach the server later. If another client has created the key
+     * meanwhile, the late write must not overwrite that client's value.
+     */
     @Test
-    void aWriteThatArrivesLateFindsAnotherVersion() throws Exception {
+    void aDelayedWriteDoesNotOverwriteANewerValue() throws Exception {
         try (Dcs other = consul.connect(0, "n2", CALL)) {
             network.blackHole();
             eventually("a write is on its way when it is given up", () -> {
@@ -166,7 +175,7 @@ class ConsulFaultsIT {
             assertThat(other.put("/late/a", new byte[] {2}, Expect.absent(), Optional.empty(), CALL)
                             .written())
                     .isTrue();
-            network.pass();
+            network.restore();
             TimeUnit.MILLISECONDS.sleep(SHORT.toMillis());
             assertThat(other.readAll("/late", CALL).get("/late/a").orElseThrow().value())
                     .containsExactly(2);
@@ -174,7 +183,7 @@ class ConsulFaultsIT {
     }
 
     @Test
-    void aWatchNoticesASilentNetworkAndComesBack() throws Exception {
+    void aWatchDetectsABlackHoleAndRecovers() throws Exception {
         AtomicInteger hints = new AtomicInteger();
         try (Watch watch = dcs.watch(Set.of("/watched/a"), hints::incrementAndGet)) {
             eventually("a hint", () -> hints.get() > 0);
@@ -182,7 +191,7 @@ class ConsulFaultsIT {
             network.blackHole();
             eventually("a hint that nothing is heard any more", () -> hints.get() > before);
             int silent = hints.get();
-            network.pass();
+            network.restore();
             eventually("a hint that it is back", () -> hints.get() > silent);
             int back = hints.get();
             try (Dcs other = consul.connect(0, "n2", CALL)) {
@@ -194,7 +203,7 @@ class ConsulFaultsIT {
     }
 
     @Test
-    void anUnwatchedKeyGivesNoHint() throws Exception {
+    void anUnwatchedKeyTriggersNoNotification() throws Exception {
         AtomicInteger hints = new AtomicInteger();
         try (Watch watch = dcs.watch(Set.of("/quiet/a"), hints::incrementAndGet)) {
             eventually("a hint", () -> hints.get() > 0);

@@ -31,16 +31,19 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 
-/** Tests which requests are sent and how each answer is understood. The server is a stub with fixed answers. */
+/**
+ * Tests which HTTP requests the client sends and how it interprets the responses, using a stub server with canned
+ * responses.
+ */
 @Timeout(60)
 class ConsulHttpTest {
 
     private static final Duration CALL = Duration.ofSeconds(30);
     private static final String TOKEN = "0b5f-very-secret";
 
-    private record Seen(String line, Optional<String> token) {}
+    private record RecordedRequest(String line, Optional<String> token) {}
 
-    private final List<Seen> seen = new CopyOnWriteArrayList<>();
+    private final List<RecordedRequest> seen = new CopyOnWriteArrayList<>();
     private HttpServer stub;
     private Dcs dcs;
     private volatile int status = 200;
@@ -75,7 +78,7 @@ class ConsulHttpTest {
     }
 
     private void answer(HttpExchange exchange) throws IOException {
-        seen.add(new Seen(
+        seen.add(new RecordedRequest(
                 exchange.getRequestMethod() + " " + exchange.getRequestURI(),
                 Optional.ofNullable(exchange.getRequestHeaders().getFirst("X-Consul-Token"))));
         exchange.getRequestBody().readAllBytes();
@@ -102,7 +105,7 @@ class ConsulHttpTest {
     }
 
     @Test
-    void theTokenIsInAHeaderAndNowhereElse() throws Exception {
+    void sendsTheTokenOnlyInAHeader() throws Exception {
         Lease lease = new Lease("11111111-2222", Duration.ofSeconds(2), Duration.ofSeconds(1));
         dcs.readAll("/service/main", CALL);
         body = "{\"ID\":\"x\"}";
@@ -124,7 +127,7 @@ class ConsulHttpTest {
             assertThat(request.line).doesNotContain(TOKEN).doesNotContain("token");
             assertThat(request.token).contains(TOKEN);
         });
-        assertThat(seen.stream().map(Seen::line))
+        assertThat(seen.stream().map(RecordedRequest::line))
                 .contains(
                         "GET /v1/kv/service/main/?recurse&dc=dc1&consistent",
                         "PUT /v1/session/create?dc=dc1",
@@ -135,14 +138,14 @@ class ConsulHttpTest {
     }
 
     @Test
-    void anyKeyArrivesAsItIs() throws Exception {
+    void percentEncodesKeys() throws Exception {
         dcs.readAll("/service/a b?c#d%20eü", CALL);
         assertThat(seen.get(0).line)
                 .isEqualTo("GET /v1/kv/service/a%20b%3Fc%23d%2520e%C3%BC/?recurse&dc=dc1&consistent");
     }
 
     @Test
-    void concludesNoMoreThanTheAnswerSays() {
+    void distinguishesDefiniteFailuresFromUnknownOutcomes() {
         assertThat(failureOf(500, "No cluster leader", true)).isInstanceOf(DcsUnavailableException.class);
         assertThat(failureOf(500, "rpc error making call: No cluster leader", true))
                 .isInstanceOf(DcsUnavailableException.class);
@@ -159,7 +162,7 @@ class ConsulHttpTest {
     }
 
     @Test
-    void aRefusalNamesTheSetting() {
+    void aRejectionNamesTheSetting() {
         assertThat(failureOf(403, "Permission denied", true))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContainingAll("consul.token", "key_prefix", "session_prefix");
@@ -181,7 +184,7 @@ class ConsulHttpTest {
     }
 
     @Test
-    void aTtlBelowTheServersMinimumIsRefusedByName() {
+    void aTtlBelowTheServerMinimumIsRejectedWithARemedy() {
         status = 500;
         body = "Invalid Session TTL '5000000000', must be between [10s=24h0m0s]";
         assertThatThrownBy(() -> dcs.grant(Duration.ofSeconds(10), CALL))
@@ -198,7 +201,7 @@ class ConsulHttpTest {
     }
 
     @Test
-    void aHintThatFailsIsNotTheEndOfTheWatch() throws Exception {
+    void aWatchSurvivesAFailingListener() throws Exception {
         CountDownLatch hints = new CountDownLatch(2);
         dcs.watch(Set.of("/service/main/leader"), () -> {
             hints.countDown();

@@ -18,7 +18,7 @@ import org.pgregent.dcs.testkit.Docker;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.testcontainers.containers.GenericContainer;
 
-/** The store contract on Consul in {@link Docker}. */
+/** Runs the DCS contract tests against Consul in a {@link Docker} container. */
 @Tag("long")
 class ConsulInContainersIT extends DcsContract {
 
@@ -51,7 +51,7 @@ class ConsulInContainersIT extends DcsContract {
         }
     }
 
-    /** The proxy before the container simulates network faults. */
+    /** A Consul container behind a TCP proxy that simulates network faults. */
     private record InContainer(GenericContainer<?> consul, TcpProxy network, Path folder) implements DcsFixture {
 
         void awaitServing() throws Exception {
@@ -88,7 +88,7 @@ class ConsulInContainersIT extends DcsContract {
 
         @Override
         public Duration recoveryTime() {
-            return ConsulServer.PATIENCE;
+            return ConsulServer.WAIT_TIMEOUT;
         }
 
         @Override
@@ -105,7 +105,7 @@ class ConsulInContainersIT extends DcsContract {
 
         @Override
         public void recover() throws Exception {
-            network.pass();
+            network.restore();
         }
 
         @Override
@@ -115,7 +115,7 @@ class ConsulInContainersIT extends DcsContract {
 
         @Override
         public void thaw() throws Exception {
-            network.pass();
+            network.restore();
         }
 
         @Override

@@ -20,34 +20,30 @@ import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
 
 /**
- * One Consul server for tests, or several with a quorum, on loopback and in the test's folder. They grant session TTLs from one
- * second on and elect a leader as fast as they can. {@link #close} ends them.
+ * Runs one or more Consul servers for tests on the loopback interface, with their files in the test's directory. They
+ * accept session TTLs as short as one second and use the fastest election timing. {@link #close} stops them.
  */
 public final class ConsulServer implements AutoCloseable {
 
-    public static final Duration PATIENCE = Duration.ofSeconds(60);
+    public static final Duration WAIT_TIMEOUT = Duration.ofSeconds(60);
     private static final int ATTEMPTS = 3;
 
     /**
-     * @param count servers
-     * @param authority if present, the servers speak HTTPS only, with a certificate of this authority
-     * @param name the subjectAltName of that certificate, as OpenSSL writes it
-     * @param clientCertificates clients must show a certificate, too
-     * @param token if present, the servers refuse every request without it
+     * @param count the number of servers
+     * @param ca the CA that issues the server certificates; if present, the servers accept only HTTPS
+     * @param name the subjectAltName of the server certificates, in OpenSSL syntax
+     * @param clientCertificates whether clients must present a certificate
+     * @param token the ACL token; if present, the servers reject requests without a valid token
      */
     public record Options(
-            int count,
-            Optional<TestCertificates> authority,
-            String name,
-            boolean clientCertificates,
-            Optional<String> token) {
+            int count, Optional<TestCertificates> ca, String name, boolean clientCertificates, Optional<String> token) {
 
         public static Options plain(int count) {
             return new Options(count, Optional.empty(), "", false, Optional.empty());
         }
 
-        public static Options tls(TestCertificates authority, String name, boolean clientCertificates) {
-            return new Options(1, Optional.of(authority), name, clientCertificates, Optional.empty());
+        public static Options tls(TestCertificates ca, String name, boolean clientCertificates) {
+            return new Options(1, Optional.of(ca), name, clientCertificates, Optional.empty());
         }
 
         public static Options acl(String token) {
@@ -73,12 +69,12 @@ public final class ConsulServer implements AutoCloseable {
         }
     }
 
-    /** Starts one server and waits until it serves. */
+    /** Starts a single Consul server and waits until it accepts requests. */
     public static ConsulServer start(Path folder) throws Exception {
         return start(folder, Options.plain(1));
     }
 
-    /** Starts the servers and waits until all of them serve. */
+    /** Starts the Consul servers and waits until all of them accept requests. */
     public static ConsulServer start(Path folder, Options options) throws Exception {
         for (int attempt = 1; ; attempt++) {
             ConsulServer started = new ConsulServer(folder.resolve("attempt" + attempt), options);
@@ -88,7 +84,7 @@ public final class ConsulServer implements AutoCloseable {
                 return started;
             } catch (IllegalStateException e) {
                 started.close();
-                // Another program may take a free port before the server does.
+                // Retry with new ports, because another process may have bound one of them before the server did.
                 if (attempt == ATTEMPTS) {
                     throw e;
                 }
@@ -105,7 +101,7 @@ public final class ConsulServer implements AutoCloseable {
         json.append(",\"node_name\":\"s").append(i + 1).append('"');
         json.append(",\"data_dir\":\"").append(folder.resolve("data" + (i + 1))).append('"');
         json.append(",\"bind_addr\":\"127.0.0.1\",\"client_addr\":\"127.0.0.1\"");
-        boolean tls = options.authority.isPresent();
+        boolean tls = options.ca.isPresent();
         json.append(",\"ports\":{\"dns\":-1,\"grpc\":-1,\"serf_wan\":-1");
         json.append(",\"http\":")
                 .append(tls ? -1 : own.http)
@@ -121,15 +117,16 @@ public final class ConsulServer implements AutoCloseable {
         json.append(",\"retry_interval\":\"1s\",\"retry_join\":[");
         json.append(String.join(
                 ",",
-                // A server may not list itself: it would join itself, stop trying, and know no other server.
+                // Omit the server's own address. Otherwise it would join itself, stop retrying and never find the other
+                // servers.
                 ports.stream()
                         .filter(p -> !p.equals(own))
                         .map(p -> "\"127.0.0.1:" + p.serf + "\"")
                         .toList()));
         json.append("],\"log_level\":\"INFO\"");
         if (tls) {
-            TestCertificates.Issued issued = options.authority.get().issue("consul", options.name);
-            json.append(",\"ca_file\":\"").append(options.authority.get().ca()).append('"');
+            TestCertificates.Issued issued = options.ca.get().issue("consul", options.name);
+            json.append(",\"ca_file\":\"").append(options.ca.get().ca()).append('"');
             json.append(",\"cert_file\":\"").append(issued.certificate()).append('"');
             json.append(",\"key_file\":\"").append(issued.key()).append('"');
             json.append(",\"verify_incoming_https\":").append(options.clientCertificates);
@@ -152,13 +149,15 @@ public final class ConsulServer implements AutoCloseable {
         return processes.get(i).orElseThrow();
     }
 
-    /** The configuration section for this server. For TLS, add the authority to trust. */
+    /**
+     * Returns the {@code consul} configuration section for server {@code i}, including the CA and the ACL token, if
+     * any.
+     */
     public Map<String, Object> section(int i) {
         Map<String, Object> section = new HashMap<>();
         section.put("host", "127.0.0.1:" + port(i));
-        section.put("scheme", options.authority.isPresent() ? "https" : "http");
-        options.authority.ifPresent(
-                authority -> section.put("cacert", authority.ca().toString()));
+        section.put("scheme", options.ca.isPresent() ? "https" : "http");
+        options.ca.ifPresent(authority -> section.put("cacert", authority.ca().toString()));
         options.token.ifPresent(token -> section.put("token", token));
         return section;
     }
@@ -196,13 +195,13 @@ public final class ConsulServer implements AutoCloseable {
         }
     }
 
-    /** Waits until each server answers a request that needs a leader with a majority. */
+    /** Waits until each server answers a consistent read, which requires a Consul leader with a quorum. */
     public void awaitServing() throws Exception {
         Map<String, Object> section = new HashMap<>();
         for (int i = 0; i < options.count; i++) {
             section.putAll(section(i));
             if (options.clientCertificates) {
-                TestCertificates.Issued issued = options.authority.orElseThrow().issue("probe");
+                TestCertificates.Issued issued = options.ca.orElseThrow().issue("probe");
                 section.put("cert", issued.certificate().toString());
                 section.put("key", issued.key().toString());
             }
@@ -212,16 +211,17 @@ public final class ConsulServer implements AutoCloseable {
     }
 
     private void awaitServing(int i, Map<String, Object> section) throws Exception {
-        long end = System.nanoTime() + PATIENCE.toNanos();
+        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         try (Dcs dcs = connect(section, "probe", Duration.ofSeconds(20))) {
             while (true) {
                 try {
                     dcs.readAll("/probe", Duration.ofSeconds(10));
                     return;
                 } catch (DcsException notYet) {
-                    // Before the first election the servers know no token.
-                    boolean forGood = notYet instanceof DcsRefusedException && options.token.isEmpty();
-                    if (forGood || System.nanoTime() > end || !allAlive()) {
+                    // With ACLs, a rejection may be temporary: the servers know no tokens until they have elected a
+                    // leader.
+                    boolean permanent = notYet instanceof DcsRefusedException && options.token.isEmpty();
+                    if (permanent || System.nanoTime() > end || !allAlive()) {
                         throw new IllegalStateException("consul " + (i + 1) + " does not serve:\n" + logs(), notYet);
                     }
                     TimeUnit.MILLISECONDS.sleep(50);
@@ -242,12 +242,12 @@ public final class ConsulServer implements AutoCloseable {
         return logs.toString();
     }
 
-    /** The index of the leading server. */
+    /** Waits until a Consul leader is elected and returns its index. */
     public int leader() throws Exception {
-        long end = System.nanoTime() + PATIENCE.toNanos();
+        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         while (System.nanoTime() < end) {
             for (int i = 0; i < options.count; i++) {
-                if (leads(i)) {
+                if (isLeader(i)) {
                     return i;
                 }
             }
@@ -256,7 +256,7 @@ public final class ConsulServer implements AutoCloseable {
         throw new IllegalStateException("no server leads");
     }
 
-    private boolean leads(int i) throws IOException {
+    private boolean isLeader(int i) throws IOException {
         ConsulSettings settings;
         try {
             settings = ConsulSettings.parse("consul", section(i));
@@ -264,7 +264,7 @@ public final class ConsulServer implements AutoCloseable {
             throw new IOException(e);
         }
         try (ConsulHttp http = new ConsulHttp(settings)) {
-            ConsulHttp.Answer answer = http.get("/v1/status/leader", DcsDeadline.in(Duration.ofSeconds(5)));
+            ConsulHttp.RawResponse answer = http.get("/v1/status/leader", DcsDeadline.in(Duration.ofSeconds(5)));
             return answer.body().contains("127.0.0.1:" + ports.get(i).server + "\"");
         } catch (DcsException silent) {
             return false;

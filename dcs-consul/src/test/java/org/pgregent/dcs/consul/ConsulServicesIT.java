@@ -69,9 +69,12 @@ class ConsulServicesIT {
                 Duration.ofSeconds(150));
     }
 
-    /** Consul's agent passes new services on to the servers with a delay. */
+    /**
+     * Waits until the catalog has {@code size} instances of the service. The Consul agent syncs services to the catalog
+     * asynchronously.
+     */
     private static JsonArray awaitCatalogue(int size) throws Exception {
-        long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         JsonArray found = list("/v1/catalog/service/batman");
         while (found.size() != size) {
             assertThat(System.nanoTime()).as("found %s", found).isLessThan(end);
@@ -88,7 +91,7 @@ class ConsulServicesIT {
     }
 
     @Test
-    void listsTheServiceAndTakesItOff() throws Exception {
+    void registersAndDeregistersTheService() throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         section.put("register_service", true);
         section.put("service_tags", List.of("tag2", "tag1"));
@@ -108,7 +111,7 @@ class ConsulServicesIT {
             assertThat(check).isNotNull();
 
             services.register(service("replica", "replica"), CALL);
-            long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+            long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
             while (!tags(awaitCatalogue(1).get(0)).equals(List.of("tag1", "tag2", "replica"))) {
                 assertThat(System.nanoTime()).isLessThan(end);
                 TimeUnit.MILLISECONDS.sleep(20);
@@ -119,9 +122,12 @@ class ConsulServicesIT {
         }
     }
 
-    /** Consul knows this option from 1.9 on. An older server refuses it, and the error message must say so. */
+    /**
+     * Consul supports {@code service_check_tls_server_name} since version 1.9. If an older server rejects it, the error
+     * must name that version.
+     */
     @Test
-    void aTlsNameOfTheCheckArrives() throws Exception {
+    void sendsTheTlsServerNameOfTheHealthCheck() throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         section.put("register_service", true);
         section.put("service_check_tls_server_name", "db.example");
@@ -139,14 +145,14 @@ class ConsulServicesIT {
     }
 
     @Test
-    void withoutTheSettingThereIsNoList() throws Exception {
+    void hasNoServiceRegistryWithoutRegisterService() throws Exception {
         try (Dcs dcs = consul.connect(0, "n1", CALL)) {
             assertThat(dcs.services()).isEmpty();
         }
     }
 
     @Test
-    void theSessionLooksAsOthersExpectIt() throws Exception {
+    void createsTheSessionWithTheExpectedAttributes() throws Exception {
         try (Dcs dcs = consul.connect(0, "n1", CALL)) {
             dcs.readAll("/service/batman", CALL);
             Lease lease = dcs.grant(Duration.ofSeconds(30), CALL);
@@ -163,7 +169,7 @@ class ConsulServicesIT {
     }
 
     @Test
-    void noCheckCanEndASessionBeforeItsTime() throws Exception {
+    void attachesNoHealthChecksToTheSession() throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         section.put("checks", "serfHealth");
         try (Dcs dcs = consul.connect(section, "n1", CALL)) {

@@ -24,10 +24,10 @@ class ConsulSettingsTest {
         return ConsulSettings.parse("consul", settings);
     }
 
-    private static void assertRefused(Map<String, Object> settings, String... words) {
+    private static void assertRefused(Map<String, Object> settings, String... fragments) {
         assertThatThrownBy(() -> parse(settings))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContainingAll(words);
+                .hasMessageContainingAll(fragments);
     }
 
     private static URI address(Map<String, Object> settings) throws DcsRefusedException {
@@ -61,7 +61,7 @@ class ConsulSettingsTest {
     }
 
     @Test
-    void takesEverySetting() throws Exception {
+    void parsesEverySetting() throws Exception {
         Map<String, Object> all = new HashMap<>();
         all.put("host", "c1");
         all.put("port", 8501);
@@ -99,7 +99,7 @@ class ConsulSettingsTest {
     }
 
     @Test
-    void takesAddressesInEveryForm() throws Exception {
+    void parsesAllAddressFormats() throws Exception {
         assertThat(address(Map.of("host", "c1"))).isEqualTo(URI.create("http://c1:8500"));
         assertThat(address(Map.of("host", "c1:1"))).isEqualTo(URI.create("http://c1:1"));
         assertThat(address(Map.of("host", "c1:1", "port", 2))).isEqualTo(URI.create("http://c1:1"));
@@ -118,12 +118,12 @@ class ConsulSettingsTest {
     }
 
     @Test
-    void unknownKeysAreNoError() throws Exception {
+    void ignoresUnknownKeys() throws Exception {
         assertThat(address(Map.of("host", "c1", "colour", "blue"))).isEqualTo(URI.create("http://c1:8500"));
     }
 
     @Test
-    void refusesWhatItCannotDo() {
+    void rejectsInvalidSettings() {
         assertRefused(Map.of("host", "c1:x"), "consul.host", "x");
         assertRefused(Map.of("host", "c1:70000"), "consul.host", "65535");
         assertRefused(Map.of("host", "no host"), "consul.host", "no host");
@@ -140,7 +140,7 @@ class ConsulSettingsTest {
     }
 
     @Test
-    void aUrlWithAPasswordIsRefusedWithoutShowingIt() {
+    void rejectsAUrlWithAPasswordWithoutRevealingIt() {
         assertThatThrownBy(() -> parse(Map.of("url", "http://me:s3cret@c1:8500")))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContaining("consul.url")
@@ -157,41 +157,41 @@ class ConsulSettingsTest {
                 Duration.ofSeconds(30));
         assertThatThrownBy(() -> new ConsulProvider().connect(config))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContainingAll("consul.cacert", "/nowhere/ca.pem is not there");
+                .hasMessageContainingAll("consul.cacert", "/nowhere/ca.pem does not exist");
     }
 
     @Test
-    void writesDurationsAsOthersDo() {
+    void formatsDurationsAsDecimalSeconds() {
         assertThat(Sessions.inSeconds(Duration.ofSeconds(15))).isEqualTo("15.0s");
         assertThat(Sessions.inSeconds(Duration.ofSeconds(150))).isEqualTo("150.0s");
         assertThat(Sessions.inSeconds(Duration.ofMillis(12_500))).isEqualTo("12.5s");
         assertThat(Sessions.inSeconds(Duration.ofMillis(1))).isEqualTo("0.001s");
     }
 
-    /** The texts are those of Consul 1.8.7, with its default and with a multiplier of 1. */
+    /** The JSON samples come from Consul 1.8.7, with the default {@code raft_multiplier} and with a value of 1. */
     @Test
-    void seesWhetherTheServersElectSlowly() {
-        assertThat(AgentCheck.electsSlowly(
+    void detectsSlowRaftElectionTiming() {
+        assertThat(ConsulConfigCheck.electsSlowly(
                         "{\"DebugConfig\":{\"ServerMode\":true,\"ConsulRaftHeartbeatTimeout\":\"5s\"}}"))
                 .isTrue();
-        assertThat(AgentCheck.electsSlowly(
+        assertThat(ConsulConfigCheck.electsSlowly(
                         "{\"DebugConfig\":{\"ServerMode\":true,\"ConsulRaftHeartbeatTimeout\":\"1s\"}}"))
                 .isFalse();
-        assertThat(AgentCheck.electsSlowly(
+        assertThat(ConsulConfigCheck.electsSlowly(
                         "{\"DebugConfig\":{\"ServerMode\":true,\"ConsulRaftHeartbeatTimeout\":\"500ms\"}}"))
                 .isFalse();
-        assertThat(AgentCheck.electsSlowly(
+        assertThat(ConsulConfigCheck.electsSlowly(
                         "{\"DebugConfig\":{\"ServerMode\":false,\"ConsulRaftHeartbeatTimeout\":\"5s\"}}"))
                 .isFalse();
-        assertThat(AgentCheck.electsSlowly("{}")).isFalse();
+        assertThat(ConsulConfigCheck.electsSlowly("{}")).isFalse();
     }
 
     @Test
-    void seesWhetherTheAgentLeaves() {
-        assertThat(AgentCheck.leaves("{\"DebugConfig\":{\"LeaveOnTerm\":true}}"))
+    void detectsLeaveOnTerminate() {
+        assertThat(ConsulConfigCheck.leavesOnTerminate("{\"DebugConfig\":{\"LeaveOnTerm\":true}}"))
                 .isTrue();
-        assertThat(AgentCheck.leaves("{\"DebugConfig\":{\"LeaveOnTerm\":false}}"))
+        assertThat(ConsulConfigCheck.leavesOnTerminate("{\"DebugConfig\":{\"LeaveOnTerm\":false}}"))
                 .isFalse();
-        assertThat(AgentCheck.leaves("{}")).isFalse();
+        assertThat(ConsulConfigCheck.leavesOnTerminate("{}")).isFalse();
     }
 }

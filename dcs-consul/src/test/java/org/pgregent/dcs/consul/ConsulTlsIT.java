@@ -26,7 +26,10 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.TestCertificates.Issued;
 
-/** Two HTTPS servers: one with the right name, which asks for client certificates, and one with a wrong name. */
+/**
+ * Tests TLS against two Consul servers. One has a matching certificate and requires client certificates; the other has
+ * a certificate for a different host name.
+ */
 @Tag("long")
 @Timeout(180)
 class ConsulTlsIT {
@@ -36,18 +39,18 @@ class ConsulTlsIT {
     @TempDir
     static Path folder;
 
-    private static TestCertificates authority;
+    private static TestCertificates ca;
     private static Issued client;
     private static ConsulServer right;
     private static ConsulServer wrongName;
 
     @BeforeAll
     static void start() throws Exception {
-        authority = TestCertificates.in(folder.resolve("authority"));
-        client = authority.issue("client");
-        right = ConsulServer.start(folder.resolve("right"), ConsulServer.Options.tls(authority, "IP:127.0.0.1", true));
+        ca = TestCertificates.in(folder.resolve("authority"));
+        client = ca.issue("client");
+        right = ConsulServer.start(folder.resolve("right"), ConsulServer.Options.tls(ca, "IP:127.0.0.1", true));
         wrongName = ConsulServer.start(
-                folder.resolve("wrong"), ConsulServer.Options.tls(authority, "DNS:elsewhere.example", false));
+                folder.resolve("wrong"), ConsulServer.Options.tls(ca, "DNS:elsewhere.example", false));
     }
 
     @AfterAll
@@ -63,27 +66,30 @@ class ConsulTlsIT {
         return section;
     }
 
-    private static void assertRefused(ConsulServer server, Map<String, Object> section, String... words)
+    private static void assertRefused(ConsulServer server, Map<String, Object> section, String... fragments)
             throws DcsException {
         try (Dcs dcs = server.connect(section, "n1", CALL)) {
             for (int i = 0; i < 2; i++) {
                 assertThatThrownBy(() -> dcs.readAll("/tls", CALL))
                         .isInstanceOf(DcsRefusedException.class)
-                        .hasMessageContainingAll(words);
+                        .hasMessageContainingAll(fragments);
             }
             assertThatThrownBy(() -> dcs.put("/tls/a", new byte[1], Expect.anything(), Optional.empty(), CALL))
                     .isInstanceOf(DcsRefusedException.class)
-                    .hasMessageContainingAll(words);
+                    .hasMessageContainingAll(fragments);
         }
     }
 
-    /** The server closes the connection with its refusal, so the message may be lost. The call is repeated until it arrives. */
-    private static void assertRefusedInTheEnd(Dcs dcs, String... words) throws Exception {
-        long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+    /**
+     * Retries a read until it fails with a DcsRefusedException that contains the given fragments. Retries are needed
+     * because the server closes the connection when it rejects a client, so some attempts see only a connection error.
+     */
+    private static void assertEventuallyRefused(Dcs dcs, String... fragments) throws Exception {
+        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             Throwable failure = catchThrowable(() -> dcs.readAll("/tls", CALL));
             if (failure instanceof DcsRefusedException) {
-                assertThat(failure).hasMessageContainingAll(words);
+                assertThat(failure).hasMessageContainingAll(fragments);
                 return;
             }
             assertThat(failure).isInstanceOf(DcsUnavailableException.class);
@@ -93,7 +99,7 @@ class ConsulTlsIT {
     }
 
     @Test
-    void worksWithACertificateOfOurs() throws Exception {
+    void connectsWithAValidClientCertificate() throws Exception {
         try (Dcs dcs = right.connect(withClient(client.certificate(), client.key()), "n1", CALL)) {
             assertThat(dcs.put("/tls/own", new byte[1], Expect.absent(), Optional.empty(), CALL)
                             .written())
@@ -105,23 +111,24 @@ class ConsulTlsIT {
     @Test
     void aClientWithoutACertificateIsRefused() throws Exception {
         try (Dcs dcs = right.connect(right.section(0), "n1", CALL)) {
-            assertRefusedInTheEnd(dcs, "consul.cert", "consul.key");
+            assertEventuallyRefused(dcs, "consul.cert", "consul.key");
         }
     }
 
     @Test
-    void aStrangeAuthorityIsRefused() throws Exception {
+    void aServerFromAnUntrustedCaIsRefused() throws Exception {
         TestCertificates stranger = TestCertificates.in(folder.resolve("stranger"));
         Map<String, Object> section = withClient(client.certificate(), client.key());
         section.put("cacert", stranger.ca().toString());
         assertRefused(right, section, "consul.cacert", "127.0.0.1");
-        // The JDK's own authorities do not include the test's.
+        // The server must also be rejected without cacert: the client then uses the JDK's default trust store, which
+        // lacks the test CA.
         section.remove("cacert");
         assertRefused(right, section, "consul.cacert");
     }
 
     @Test
-    void aWrongNameIsRefusedUnlessNothingIsVerified() throws Exception {
+    void aHostNameMismatchIsRefusedUnlessVerifyIsOff() throws Exception {
         assertRefused(wrongName, wrongName.section(0), "consul.cacert", "name");
         Map<String, Object> section = new HashMap<>(wrongName.section(0));
         section.put("verify", false);
@@ -136,29 +143,29 @@ class ConsulTlsIT {
         Map<String, Object> section = new HashMap<>(wrongName.section(0));
         section.put("scheme", "http");
         try (Dcs dcs = wrongName.connect(section, "n1", CALL)) {
-            assertRefusedInTheEnd(dcs, "consul.scheme", "https");
+            assertEventuallyRefused(dcs, "consul.scheme", "https");
         }
         try (ConsulServer plain = ConsulServer.start(folder.resolve("plain"))) {
             Map<String, Object> tls = new HashMap<>(plain.section(0));
             tls.put("scheme", "https");
             try (Dcs dcs = plain.connect(tls, "n1", CALL)) {
-                assertRefusedInTheEnd(dcs, "consul.scheme", "http");
+                assertEventuallyRefused(dcs, "consul.scheme", "http");
             }
         }
     }
 
     @Test
-    void aRenewedClientCertificateIsTakenUpWithoutARestart() throws Exception {
+    void reloadsARenewedClientCertificateWithoutARestart() throws Exception {
         TestCertificates stranger = TestCertificates.in(folder.resolve("other"));
         Issued notTaken = stranger.issue("client");
         Path certificate = Files.copy(notTaken.certificate(), folder.resolve("client.crt"));
         Path key = Files.copy(notTaken.key(), folder.resolve("client.key"));
         try (Dcs dcs = right.connect(withClient(certificate, key), "n1", CALL)) {
-            assertRefusedInTheEnd(dcs, "consul.cert", "consul.key");
+            assertEventuallyRefused(dcs, "consul.cert", "consul.key");
             Files.copy(client.certificate(), certificate, StandardCopyOption.REPLACE_EXISTING);
             Files.copy(client.key(), key, StandardCopyOption.REPLACE_EXISTING);
-            // On a connection that is already open the refusal may come late.
-            long end = System.nanoTime() + ConsulServer.PATIENCE.toNanos();
+            // Retry, because a connection that was opened with the old certificate may still be rejected.
+            long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
             while (catchThrowable(() -> dcs.readAll("/tls-renewed", CALL)) != null) {
                 assertThat(System.nanoTime()).as("taken up in time").isLessThan(end);
                 TimeUnit.MILLISECONDS.sleep(10);

@@ -22,20 +22,20 @@ import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 
 /**
- * One request to one server, with what jetcd's own calls lack: a deadline of its own, a way to take it back, and the knowledge
- * whether it was ever sent. It travels from the calling thread to jetcd's channel in gRPC's context.
+ * One request to one etcd server. It adds what jetcd's calls lack: a deadline, cancellation, and a record of whether
+ * the request was sent. The gRPC context carries this object from the calling thread to jetcd's channel.
  */
 final class Attempt {
 
     private static final Context.Key<Attempt> CURRENT = Context.key("pgregent-attempt");
     private static final String AUTH = "etcdserverpb.Auth";
 
-    /** Belongs into every client these attempts are made with. */
+    /** Applies the current attempt's deadline to a gRPC call. Every jetcd client must have this interceptor. */
     static final ClientInterceptor INTERCEPTOR = new ClientInterceptor() {
         @Override
         public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
             Attempt attempt = CURRENT.get();
-            // A watch has no end.
+            // Watches run outside of an attempt and get no deadline.
             return next.newCall(method, attempt == null ? options : attempt.limit(method, options));
         }
     };
@@ -49,11 +49,11 @@ final class Attempt {
 
     private CallOptions limit(MethodDescriptor<?, ?> method, CallOptions options) {
         CallOptions limited = options.withDeadlineAfter(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS);
-        // Asking for a token, which jetcd does in between, is not yet the request.
+        // jetcd may fetch an authentication token first; that call does not count as sending the request.
         return AUTH.equals(method.getServiceName()) ? limited : limited.withStreamTracerFactory(new Sending());
     }
 
-    /** A stream comes to be when a connection stands and the request is about to be written to it. */
+    /** Marks the request as sent when gRPC creates its stream, just before writing to the connection. */
     private final class Sending extends ClientStreamTracer.Factory {
         @Override
         public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
@@ -66,7 +66,10 @@ final class Attempt {
         }
     }
 
-    /** @param unsentNanos how long to wait at most for the request to get on its way */
+    /**
+     * Sends the request and waits for the response until the deadline. If gRPC has not sent the request after
+     * {@code unsentNanos}, the attempt fails early, so that the caller has time to try another server.
+     */
     <T> T run(Client client, Function<Client, CompletableFuture<T>> request, long unsentNanos)
             throws AttemptFailedException, DcsIndeterminateException {
         Context.CancellableContext context =
@@ -76,7 +79,7 @@ final class Attempt {
         try {
             answer = request.apply(client);
         } catch (RuntimeException e) {
-            throw new AttemptFailedException(Status.UNAVAILABLE.withDescription("the client is closed"), e, sent);
+            throw new AttemptFailedException(Status.UNAVAILABLE.withDescription("the etcd client is closed"), e, sent);
         } finally {
             context.detach(before);
         }
@@ -85,7 +88,7 @@ final class Attempt {
         } catch (InterruptedException e) {
             throw DcsDeadline.interrupted(e, "etcd");
         } catch (TimeoutException e) {
-            // Only a request that is taken back before it was sent is certain not to be sent.
+            // Cancel before reading "sent", or the request could still be sent afterwards.
             context.cancel(e);
             throw new AttemptFailedException(
                     Status.DEADLINE_EXCEEDED.withDescription(sent ? "no answer" : "no connection"), e, sent);
@@ -111,7 +114,7 @@ final class Attempt {
 
     private static Status statusOf(Throwable failure) {
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
-            // jetcd's own exception may be all there is.
+            // An EtcdException without a cause carries no gRPC status, so map its error code.
             if (cause instanceof EtcdException own && own.getCause() == null) {
                 Status.Code code =
                         own.getErrorCode() == ErrorCode.NOT_FOUND ? Status.Code.NOT_FOUND : Status.Code.UNKNOWN;

@@ -2,7 +2,7 @@ package org.pgregent.dcs.etcd;
 
 import io.grpc.Status;
 
-/** One request to one server came to nothing, or to nothing known. */
+/** Thrown when a request to one etcd server has failed or its outcome is unknown. */
 final class AttemptFailedException extends Exception {
 
     private static final long serialVersionUID = 1L;
@@ -10,7 +10,7 @@ final class AttemptFailedException extends Exception {
     private final transient Status status;
     private final boolean sent;
 
-    /** @param sent the request may have left for the server; else it certainly never will */
+    /** If {@code sent} is false, the request has not reached the server and never will. */
     AttemptFailedException(Status status, Throwable cause, boolean sent) {
         super(status.getCode() + (status.getDescription() == null ? "" : ": " + status.getDescription()), cause);
         this.status = status;

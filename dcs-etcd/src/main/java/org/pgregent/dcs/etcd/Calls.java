@@ -19,26 +19,27 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 
 /**
- * Sends a request and says what its failure means. A request that certainly never left is tried on the next server, each once,
- * while there is time; one that the server rejects for its token is sent again with a new one. Nothing else is sent twice.
+ * Sends a request to etcd and maps failures to DCS exceptions. A request that was certainly not sent is retried once on
+ * each of the other servers until the deadline. A request that is rejected for an invalid token is repeated with a new
+ * token. No other request is sent twice.
  */
 final class Calls {
 
-    /** What may be concluded when no answer comes. */
+    /** The request type. Without a response, a read has failed, but a write may have been applied. */
     enum Kind {
         READ,
         WRITE
     }
 
-    private static final Duration PROBE = Duration.ofSeconds(2);
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
 
     private final EtcdSettings settings;
     private final Endpoints endpoints;
     private final Connector connector;
     private final HttpPages pages;
     private final Failures failures;
-    /** These servers have answered a request of the v3 API, so they need no examination. */
-    private final Set<Endpoint> known = ConcurrentHashMap.newKeySet();
+    /** Servers that have answered a v3 API request, and so need no probe for a wrong protocol or version. */
+    private final Set<Endpoint> verifiedServers = ConcurrentHashMap.newKeySet();
 
     Calls(EtcdSettings settings, Endpoints endpoints, Connector connector, HttpPages pages) {
         this.settings = settings;
@@ -48,29 +49,25 @@ final class Calls {
         this.failures = new Failures(settings);
     }
 
-    /** An answer of the server that is for the caller to judge, not a failure of the store. */
+    /** Thrown when etcd reports that a lease does not exist. This is a regular result, not a DCS failure. */
     static final class LeaseGoneException extends Exception {
         private static final long serialVersionUID = 1L;
 
         LeaseGoneException(AttemptFailedException cause) {
-            super("the lease is gone", cause);
+            super("the lease does not exist in etcd", cause);
         }
     }
 
-    /**
-     * @param what for messages, such as "read /service/main"
-     * @param request may run more than once, each time with another client
-     */
+    /** Sends a request; {@code what} describes it in error messages, for example "read /service/main". */
     <T> T call(Kind kind, String what, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request)
             throws DcsException, LeaseGoneException {
         return new OneCall<>(kind, what, deadline, request).run();
     }
 
-    /** The state of one call while it goes from server to server. */
     private final class OneCall<T> {
 
         private final Kind kind;
-        private final String what;
+        private final String operation;
         private final DcsDeadline deadline;
         private final Function<Client, CompletableFuture<T>> request;
         private final Set<Endpoint> tried = new HashSet<>();
@@ -79,9 +76,9 @@ final class Calls {
         private boolean tokenRenewed;
         private boolean loginChanged;
 
-        OneCall(Kind kind, String what, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request) {
+        OneCall(Kind kind, String operation, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request) {
             this.kind = kind;
-            this.what = what;
+            this.operation = operation;
             this.deadline = deadline;
             this.request = request;
         }
@@ -92,27 +89,27 @@ final class Calls {
                 try {
                     int left = Math.max(1, endpoints.all(deadline).size() - tried.size());
                     T answer = new Attempt(deadline).run(connection.client(), request, deadline.leftNanos() / left);
-                    connector.answered(connection);
-                    known.add(connection.server());
+                    connector.recordResponse(connection);
+                    verifiedServers.add(connection.server());
                     return answer;
                 } catch (AttemptFailedException failure) {
-                    judge(failure, connection);
+                    handleFailure(failure, connection);
                 } finally {
                     connection.release();
                 }
             }
         }
 
-        /** Returns if the request is to be sent once more. */
-        private void judge(AttemptFailedException failure, Connection connection)
+        /** Handles a failed attempt: returns normally if the request should be retried, and throws otherwise. */
+        private void handleFailure(AttemptFailedException failure, Connection connection)
                 throws DcsException, LeaseGoneException {
             if (Failures.isLeaseGone(failure)) {
-                connection.answered();
+                connection.recordResponse();
                 throw new LeaseGoneException(failure);
             }
             if (Failures.isTokenInvalid(failure) && !tokenRenewed) {
                 tokenRenewed = true;
-                connector.renew(connection);
+                connector.reconnect(connection);
                 return;
             }
             if (Failures.isAuthOff(failure) && !loginChanged) {
@@ -120,9 +117,9 @@ final class Calls {
                 connector.useLogin(connection, false);
                 return;
             }
-            Optional<DcsException> answer = failures.answer(failure, what);
+            Optional<DcsException> answer = failures.rejection(failure, operation);
             if (answer.isPresent()) {
-                connection.answered();
+                connection.recordResponse();
                 if (settings.login().isPresent() && !connector.usesLogin() && !loginChanged) {
                     loginChanged = true;
                     connector.useLogin(connection, true);
@@ -135,7 +132,7 @@ final class Calls {
 
         private void nextServer(AttemptFailedException failure, Connection connection) throws DcsException {
             Endpoint server = connection.server();
-            leave(failure, connection);
+            abandonConnection(failure, connection);
             tried.add(server);
             reasons.add(server.authority() + ": " + Failures.reason(failure));
             if (failure.sent()) {
@@ -150,23 +147,25 @@ final class Calls {
                 throw refusals.get(0);
             }
             throw new DcsUnavailableException(
-                    "no server of etcd could be reached to " + what + " within "
+                    "no etcd server could be reached to " + operation + " within "
                             + deadline.timeout().toMillis() + " ms; check " + settings.section() + "."
                             + settings.hostsKey() + ". " + reasons,
                     failure);
         }
 
-        private void leave(AttemptFailedException failure, Connection connection) throws DcsException {
-            // With no other server to go to, a slow answer is no reason to give up a connection that stands.
+        private void abandonConnection(AttemptFailedException failure, Connection connection) throws DcsException {
+            // Switch servers. Exception: keep the connection to a sole server after a single response timeout.
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
-            if (connection.notAnswered() > 1 || !slow || endpoints.all(deadline).size() > 1) {
-                connector.failed(connection);
+            if (connection.recordFailure() > 1
+                    || !slow
+                    || endpoints.all(deadline).size() > 1) {
+                connector.switchServer(connection);
             }
         }
 
         private DcsException unanswered(AttemptFailedException failure) {
-            String message =
-                    "etcd did not " + what + " within " + deadline.timeout().toMillis() + " ms. " + reasons;
+            String message = "etcd did not answer the request to " + operation + " within "
+                    + deadline.timeout().toMillis() + " ms. " + reasons;
             return kind == Kind.WRITE
                     ? new DcsIndeterminateException(message, failure)
                     : new DcsUnavailableException(message, failure);
@@ -179,39 +178,39 @@ final class Calls {
         }
 
         private Duration probeTime() {
-            return Duration.ofNanos(Math.max(1, Math.min(PROBE.toNanos(), deadline.leftNanos())));
+            return Duration.ofNanos(Math.max(1, Math.min(PROBE_TIMEOUT.toNanos(), deadline.leftNanos())));
         }
 
         private Optional<DcsRefusedException> refusal(AttemptFailedException failure, Connection connection)
                 throws DcsException {
             Optional<DcsRefusedException> tls = failures.tls(failure, connection.server());
             if (tls.isPresent()
-                    || known.contains(connection.server())
+                    || verifiedServers.contains(connection.server())
                     || failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED
                     || Failures.find(failure, ConnectException.class) != null
                     || deadline.isOver()) {
                 return tls;
             }
-            return notTheApi(connection.server());
+            return diagnoseProtocolMismatch(connection.server());
         }
 
-        /** Something listens there, but not for gRPC: an etcd that is too old, or TLS on one side only. */
-        private Optional<DcsRefusedException> notTheApi(Endpoint server) throws DcsException {
+        /** Probes a server that accepts connections but not gRPC calls, to detect an old etcd or a TLS mismatch. */
+        private Optional<DcsRefusedException> diagnoseProtocolMismatch(Endpoint server) throws DcsException {
             String section = settings.section();
             String where = section + "." + settings.hostsKey() + ": the server " + server.authority();
             try {
                 if (answersOk(server, "/v2/machines")) {
                     return Optional.of(new DcsRefusedException(where
-                            + " serves only etcd's v2 API; upgrade etcd to 3.4 or later (the cluster's keys are written anew"
-                            + " there), or name servers of such a version"));
+                            + " serves only etcd's v2 API; upgrade etcd to 3.4 or later (the cluster's keys are recreated"
+                            + " automatically), or configure servers that run such a version"));
                 }
                 if (server.tls() && answersOk(new Endpoint(server.host(), server.port(), false), "/version")) {
-                    return Optional.of(new DcsRefusedException(
-                            where + " does not speak TLS; set " + section + ".protocol to http"));
-                }
-                if (!server.tls() && pages.speaksTls(server, probeTime())) {
                     return Optional.of(
-                            new DcsRefusedException(where + " speaks TLS; set " + section + ".protocol to https"));
+                            new DcsRefusedException(where + " does not use TLS; set " + section + ".protocol to http"));
+                }
+                if (!server.tls() && pages.usesTls(server, probeTime())) {
+                    return Optional.of(
+                            new DcsRefusedException(where + " requires TLS; set " + section + ".protocol to https"));
                 }
                 return Optional.empty();
             } catch (InterruptedException e) {

@@ -11,33 +11,32 @@ import java.util.Optional;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
 /**
- * A client of one server. It is closed when it is retired and the last call that uses it has ended, so that a call that fails
- * does not break those beside it.
+ * A reference-counted jetcd client for one server. After {@link #retire}, it is closed when the last call releases it,
+ * so that one failed call does not abort concurrent calls.
  */
 final class Connection {
 
-    /** A server that is stopped or gone without a word is noticed by this, if no call notices it before. */
-    private static final Duration PING = Duration.ofSeconds(10);
+    /** The interval of gRPC keepalive pings, which detect a frozen or unreachable server while no call is running. */
+    private static final Duration KEEPALIVE_INTERVAL = Duration.ofSeconds(10);
 
-    private static final Duration SHORTEST_PONG = Duration.ofSeconds(5);
+    private static final Duration MIN_KEEPALIVE_TIMEOUT = Duration.ofSeconds(5);
 
     private final Endpoint server;
-    private final String tlsState;
+    private final String tlsFingerprint;
     private final Client client;
     private int users;
     private boolean retired;
     private int unanswered;
 
-    private Connection(Endpoint server, String tlsState, Client client) {
+    private Connection(Endpoint server, String tlsFingerprint, Client client) {
         this.server = server;
-        this.tlsState = tlsState;
+        this.tlsFingerprint = tlsFingerprint;
         this.client = client;
     }
 
     /**
-     * Connects only when it is used. A longer {@code ttl} allows for a slower server, so its pings may take longer too.
-     *
-     * @param address where to connect; the certificate is checked against the name of {@code server} in any case
+     * Creates a client for {@code address}; the certificate must match the host name of {@code server}. The keepalive
+     * timeout grows with {@code ttl}, to tolerate slower servers.
      */
     static Connection open(Endpoint server, Endpoint address, Tls tls, Optional<EtcdSettings.Login> login, Duration ttl)
             throws DcsRefusedException {
@@ -46,15 +45,15 @@ final class Connection {
                 .authority(server.authority())
                 .loadBalancerPolicy("pick_first")
                 .waitForReady(false)
-                // The number of further attempts: a failed request is the caller's to judge.
+                // Disable jetcd's retries: the caller decides whether a failed request may be repeated.
                 .retryMaxAttempts(0)
                 .maxInboundMessageSize(Integer.MAX_VALUE)
-                .keepaliveTime(PING)
-                .keepaliveTimeout(Collections.max(List.of(SHORTEST_PONG, ttl.dividedBy(6))))
+                .keepaliveTime(KEEPALIVE_INTERVAL)
+                .keepaliveTimeout(Collections.max(List.of(MIN_KEEPALIVE_TIMEOUT, ttl.dividedBy(6))))
                 .executorService(new DirectExecutor())
                 .interceptor(Attempt.INTERCEPTOR);
-        // Taken before the files are read: written in between, they are read once too often, not once too few.
-        String tlsState = server.tls() ? tls.state() : "";
+        // Fingerprint the TLS files before reading them, so that a concurrent change is not missed.
+        String tlsState = server.tls() ? tls.fingerprint() : "";
         if (server.tls()) {
             builder.sslContext(tls.load());
         }
@@ -76,8 +75,8 @@ final class Connection {
         return client;
     }
 
-    String tlsState() {
-        return tlsState;
+    String tlsFingerprint() {
+        return tlsFingerprint;
     }
 
     synchronized void use() {
@@ -106,7 +105,7 @@ final class Connection {
         }
     }
 
-    /** At once, also while calls are under way. */
+    /** Closes the client immediately, even if calls are in progress. */
     void close() {
         synchronized (this) {
             retired = true;
@@ -114,12 +113,11 @@ final class Connection {
         client.close();
     }
 
-    synchronized void answered() {
+    synchronized void recordResponse() {
         unanswered = 0;
     }
 
-    /** How many requests in a row have now come to nothing. */
-    synchronized int notAnswered() {
+    synchronized int recordFailure() {
         return ++unanswered;
     }
 }

@@ -16,16 +16,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One connection to one server at a time. When it fails the next server's turn comes, in the order of {@link Endpoints}; gRPC's own
- * choice among servers would go on with one that accepts connections but does not answer, and would wait for up to two minutes
- * before it tries one again that was away.
+ * Maintains a connection to one etcd server at a time, and switches to the next server of {@link Endpoints} when it
+ * fails. gRPC's load balancing is not used: it would stay with a server that accepts connections but does not answer,
+ * and it would wait up to two minutes before it retries a server that was down.
  */
 final class Connector {
 
     private static final Logger LOG = LoggerFactory.getLogger(Connector.class);
 
-    /** No server is tried more often than this; a caller in a hurry must not flood one that is starting. */
-    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    /** The delay before reconnecting to a failed server, so that retries do not flood it while it starts. */
+    private static final long RECONNECT_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     private static final long TLS_CHECK_NANOS = TimeUnit.SECONDS.toNanos(1);
 
@@ -35,10 +35,10 @@ final class Connector {
     private final Map<Endpoint, Long> failedAtNanos = new HashMap<>();
     private final AtomicReference<@Nullable Endpoint> serving = new AtomicReference<>();
     private @Nullable Connection current;
-    private @Nullable Endpoint wanted;
+    private @Nullable Endpoint nextServer;
     private Optional<EtcdSettings.Login> login;
     private long tlsCheckedNanos = System.nanoTime();
-    private String tlsStateRefused = "";
+    private String rejectedTlsFingerprint = "";
     private boolean closed;
     private volatile Runnable afterChange = () -> {};
 
@@ -49,15 +49,15 @@ final class Connector {
         this.login = settings.login();
     }
 
-    /** Is told when another connection takes over; must not block. */
+    /** Sets the listener that is called when the current connection is replaced. The listener must not block. */
     void afterChange(Runnable listener) {
         afterChange = listener;
     }
 
-    /** The connection to use now. Every use ends with {@link Connection#release}. */
+    /** Returns the current connection, opening one if necessary. The caller must release it. */
     Connection acquire(DcsDeadline deadline) throws DcsException {
         List<Endpoint> all = endpoints.all(deadline);
-        pause(all, deadline);
+        backOff(all, deadline);
         boolean changed;
         Connection connection;
         synchronized (this) {
@@ -67,9 +67,9 @@ final class Connector {
             Connection before = current;
             reloadTls();
             if (current == null) {
-                Endpoint server = wanted != null && all.contains(wanted) ? wanted : all.get(0);
+                Endpoint server = nextServer != null && all.contains(nextServer) ? nextServer : all.get(0);
                 current = open(server);
-                LOG.debug("using etcd at {}", server);
+                LOG.debug("Connecting to etcd server {}", server);
             }
             connection = current;
             connection.use();
@@ -82,37 +82,37 @@ final class Connector {
     }
 
     private Connection open(Endpoint server) throws DcsRefusedException {
-        return Connection.open(server, endpoints.withoutDnsIfAway(server), settings.tls(), login, ttl);
+        return Connection.open(server, endpoints.withDnsFallback(server), settings.tls(), login, ttl);
     }
 
-    private void pause(List<Endpoint> all, DcsDeadline deadline) throws DcsException {
+    private void backOff(List<Endpoint> all, DcsDeadline deadline) throws DcsException {
         long wait;
         synchronized (this) {
-            Endpoint next = wanted == null ? all.get(0) : wanted;
+            Endpoint next = nextServer == null ? all.get(0) : nextServer;
             Long failed = failedAtNanos.get(next);
-            wait = current != null || failed == null ? 0 : failed + PAUSE_NANOS - System.nanoTime();
+            wait = current != null || failed == null ? 0 : failed + RECONNECT_DELAY_NANOS - System.nanoTime();
         }
         if (wait > 0) {
             deadline.sleep(wait, "etcd");
         }
     }
 
-    /** Only a server that answers is worth a line; while all are away, they are tried in turn all the time. */
-    void answered(Connection connection) {
-        connection.answered();
+    /** Records that the server has responded, and logs it if the previous response came from another server. */
+    void recordResponse(Connection connection) {
+        connection.recordResponse();
         Endpoint server = connection.server();
         if (!server.equals(serving.getAndSet(server))) {
             LOG.info("Selected new etcd server {}", server);
         }
     }
 
-    /** It served badly: the next server's turn. */
-    void failed(Connection connection) {
+    /** Retires a connection that has failed; the next connection goes to the next server. */
+    void switchServer(Connection connection) {
         move(connection, true);
     }
 
-    /** The server is fine, but the connection has to be made anew. */
-    void renew(Connection connection) {
+    /** Retires the connection; the next connection goes to the same server. */
+    void reconnect(Connection connection) {
         move(connection, false);
     }
 
@@ -122,10 +122,10 @@ final class Connector {
                 return;
             }
             current = null;
-            wanted = connection.server();
+            nextServer = connection.server();
             if (toNext) {
                 failedAtNanos.put(connection.server(), System.nanoTime());
-                wanted = next(connection.server());
+                nextServer = next(connection.server());
             }
         }
         connection.retire();
@@ -140,39 +140,38 @@ final class Connector {
         }
     }
 
-    /** The servers want no login (or want one again). */
+    /** Reconnects with or without the configured credentials, after authentication was enabled or disabled in etcd. */
     void useLogin(Connection connection, boolean wantLogin) {
         synchronized (this) {
             login = wantLogin ? settings.login() : Optional.empty();
         }
-        renew(connection);
+        reconnect(connection);
     }
 
-    /** Whether the user given is really used. */
     synchronized boolean usesLogin() {
         return login.isPresent();
     }
 
-    /** A certificate was renewed: go on with a connection made with it. While the new files are no use, the old one stays. */
+    /** Reconnects if the TLS files have changed. Keeps the old connection if the new files cannot be loaded. */
     private void reloadTls() {
         if (current == null || !current.server().tls() || System.nanoTime() - tlsCheckedNanos < TLS_CHECK_NANOS) {
             return;
         }
         tlsCheckedNanos = System.nanoTime();
-        String state = settings.tls().state();
-        if (state.equals(current.tlsState()) || state.equals(tlsStateRefused)) {
+        String state = settings.tls().fingerprint();
+        if (state.equals(current.tlsFingerprint()) || state.equals(rejectedTlsFingerprint)) {
             return;
         }
         try {
             Connection next = open(current.server());
-            LOG.info("{}: the TLS files have changed, connecting anew", settings.section());
+            LOG.info("The TLS files in section {} have changed; reconnecting to etcd", settings.section());
             current.retire();
             current = next;
         } catch (DcsRefusedException e) {
             LOG.warn(
-                    "the TLS files have changed, but cannot be used; going on with the former ones. {}",
+                    "The etcd TLS files have changed but cannot be loaded; keeping the previous ones: {}",
                     e.getMessage());
-            tlsStateRefused = state;
+            rejectedTlsFingerprint = state;
         }
     }
 
@@ -180,7 +179,6 @@ final class Connector {
         return current == connection;
     }
 
-    /** Idempotent. */
     void close() {
         Connection last;
         synchronized (this) {

@@ -5,8 +5,8 @@ import java.util.concurrent.AbstractExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Runs everything on the spot. jetcd sends each request from an executor; the deadline and the fate of one request travel with
- * the calling thread (see {@link Attempt}), so that must not be another one.
+ * Runs each task on the calling thread. jetcd sends requests from an executor, but the gRPC context that holds the
+ * current {@link Attempt} and its deadline is thread-local.
  */
 final class DirectExecutor extends AbstractExecutorService {
 
@@ -17,7 +17,7 @@ final class DirectExecutor extends AbstractExecutorService {
 
     @Override
     public void shutdown() {
-        // Nothing runs on after execute().
+        // This executor owns no threads, so there is nothing to shut down.
     }
 
     @Override

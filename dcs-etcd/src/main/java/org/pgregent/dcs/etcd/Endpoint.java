@@ -1,55 +1,43 @@
 package org.pgregent.dcs.etcd;
 
 import java.net.URI;
+import org.pgregent.dcs.spi.HostPort;
 
-/** Where a server, or a proxy before it, listens for clients. */
 record Endpoint(String host, int port, boolean tls) {
 
     static final int DEFAULT_PORT = 2379;
 
     Endpoint {
         if (host.isBlank() || host.matches(".*[\\s/@?#].*")) {
-            throw new IllegalArgumentException("'" + host + "' is no host name");
+            throw new IllegalArgumentException("'" + host + "' is not a valid host name");
         }
         if (port < 1 || port > 65535) {
-            throw new IllegalArgumentException("the port must be 1 to 65535, is " + port);
+            throw new IllegalArgumentException("the port must be between 1 and 65535, but is " + port);
         }
     }
 
-    /** Takes {@code host}, {@code host:port} and {@code [address]:port}. */
     static Endpoint parse(String text, int defaultPort, boolean tls) {
-        String trimmed = text.trim();
-        if (trimmed.contains("://") || trimmed.contains("@")) {
-            throw new IllegalArgumentException("a URL or a login is given where host:port is wanted");
+        if (text.contains("://") || text.contains("@")) {
+            throw new IllegalArgumentException("expected host:port, but found a URL or credentials");
         }
-        int colon = trimmed.lastIndexOf(':');
-        boolean portless = colon < 0 || trimmed.endsWith("]");
-        String host = portless ? trimmed : trimmed.substring(0, colon);
-        if (host.startsWith("[") && host.endsWith("]")) {
-            host = host.substring(1, host.length() - 1);
-        }
-        try {
-            return new Endpoint(host, portless ? defaultPort : Integer.parseInt(trimmed.substring(colon + 1)), tls);
-        } catch (NumberFormatException e) {
-            throw new IllegalArgumentException("not a port: " + trimmed.substring(colon + 1), e);
-        }
+        HostPort address = HostPort.parse(text, defaultPort);
+        return new Endpoint(address.host(), address.port(), tls);
     }
 
-    /** Of a URL as servers announce theirs. */
     static Endpoint of(URI uri) {
         if (uri.getHost() == null || uri.getScheme() == null) {
-            throw new IllegalArgumentException("no host in it");
+            throw new IllegalArgumentException("the URL has no scheme or no host");
         }
         String host = uri.getHost().replaceAll("^\\[|\\]$", "");
         boolean tls = uri.getScheme().equals("https");
         if (!tls && !uri.getScheme().equals("http")) {
-            throw new IllegalArgumentException("it must begin with http:// or https://");
+            throw new IllegalArgumentException("the URL must begin with http:// or https://");
         }
         return new Endpoint(host, uri.getPort() < 0 ? DEFAULT_PORT : uri.getPort(), tls);
     }
 
     String authority() {
-        return (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;
+        return new HostPort(host, port).toString();
     }
 
     URI page(String path) {

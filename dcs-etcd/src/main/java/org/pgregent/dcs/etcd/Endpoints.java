@@ -23,11 +23,11 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Which servers there are: those of the configuration or of DNS first, then what these say about further ones. */
+/** The etcd servers: first those from the configuration or DNS SRV records, then the discovered members. */
 final class Endpoints {
 
     private static final Logger LOG = LoggerFactory.getLogger(Endpoints.class);
-    private static final Duration PEER_PATIENCE = Duration.ofSeconds(2);
+    private static final Duration PEER_TIMEOUT = Duration.ofSeconds(2);
 
     private final EtcdSettings settings;
     private final SrvLookup dns;
@@ -37,7 +37,7 @@ final class Endpoints {
     private final Map<String, CompletableFuture<?>> nameLookups = new HashMap<>();
     private volatile List<Endpoint> configured;
     private volatile List<Endpoint> members = List.of();
-    private volatile CompletableFuture<List<Endpoint>> looking = CompletableFuture.completedFuture(List.of());
+    private volatile CompletableFuture<List<Endpoint>> srvLookup = CompletableFuture.completedFuture(List.of());
 
     Endpoints(EtcdSettings settings, SrvLookup dns, HttpPages pages, Executor background) {
         this.settings = settings;
@@ -47,7 +47,7 @@ final class Endpoints {
         this.configured = settings.hosts();
     }
 
-    /** Never empty. Waits for DNS only as long as it has never answered. */
+    /** Returns all known servers, at least one. Blocks on the SRV lookup only until it has succeeded once. */
     List<Endpoint> all(DcsDeadline deadline) throws DcsException {
         if (configured.isEmpty()) {
             awaitLookup(deadline);
@@ -55,31 +55,31 @@ final class Endpoints {
         return Stream.concat(configured.stream(), members.stream()).distinct().toList();
     }
 
-    /** What the servers say where they serve clients. Such a one is only worth trying if it speaks as ours do. */
-    void announced(List<Endpoint> announced) {
+    /** Stores the client URLs that the etcd members advertise, if they use the configured protocol. */
+    void updateMembers(List<Endpoint> announced) {
         boolean tls = configured.get(0).tls();
         List<Endpoint> usable = announced.stream()
                 .filter(member -> member.tls() == tls)
                 .distinct()
                 .toList();
         if (!usable.equals(members)) {
-            LOG.debug("etcd's members serve clients at {}", usable);
+            LOG.debug("The etcd members advertise the client URLs {}", usable);
             members = usable;
         }
     }
 
     /**
-     * Returns the server at its last known IP address if the previous lookup of its name has failed or still hangs, and otherwise
-     * unchanged. An outage of DNS then does not prevent a reconnection. Each call starts the next lookup in the background.
+     * Returns the server's last known IP address if the previous DNS lookup failed or hangs, so that reconnecting works
+     * during a DNS outage. Otherwise returns {@code server}. Starts the next lookup in the background.
      */
-    synchronized Endpoint withoutDnsIfAway(Endpoint server) {
+    synchronized Endpoint withDnsFallback(Endpoint server) {
         String name = server.host();
         CompletableFuture<?> previous = nameLookups.getOrDefault(name, CompletableFuture.completedFuture(null));
         boolean finished = previous.isDone();
         if (finished) {
             nameLookups.put(name, rememberAddress(name));
         }
-        // The other servers may be needed for the first time while DNS is away.
+        // Resolve the other servers in advance, in case they are first needed during a DNS outage.
         configured.forEach(other -> nameLookups.computeIfAbsent(other.host(), this::rememberAddress));
         return finished && !previous.isCompletedExceptionally()
                 ? server
@@ -98,7 +98,7 @@ final class Endpoints {
                 background);
     }
 
-    /** Asks DNS again, in the background; an answer without servers changes nothing. */
+    /** Repeats the SRV lookup in the background. An empty result leaves the server list unchanged. */
     void refresh() {
         if (settings.srv().isPresent()) {
             lookUp(settings.srv().get());
@@ -106,10 +106,10 @@ final class Endpoints {
     }
 
     private synchronized CompletableFuture<List<Endpoint>> lookUp(EtcdSettings.Srv srv) {
-        if (looking.isDone()) {
-            looking = CompletableFuture.supplyAsync(() -> resolved(srv), background);
+        if (srvLookup.isDone()) {
+            srvLookup = CompletableFuture.supplyAsync(() -> resolved(srv), background);
         }
-        return looking;
+        return srvLookup;
     }
 
     private List<Endpoint> resolved(EtcdSettings.Srv srv) {
@@ -124,11 +124,14 @@ final class Endpoints {
             }
             if (!endpoints.isEmpty()) {
                 configured = List.copyOf(endpoints);
-                LOG.debug("DNS names {} at {}", endpoints, found.get().name());
+                LOG.debug(
+                        "Found the etcd servers {} through the SRV record {}",
+                        endpoints,
+                        found.get().name());
             }
             return endpoints;
         } catch (NamingException e) {
-            throw new IllegalStateException("DNS does not answer: " + e.getMessage(), e);
+            throw new IllegalStateException("the DNS SRV lookup failed: " + e.getMessage(), e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return List.of();
@@ -138,7 +141,7 @@ final class Endpoints {
     private List<Endpoint> clientsOf(List<Endpoint> peers) throws InterruptedException {
         List<Endpoint> clients = new ArrayList<>();
         for (Endpoint peer : peers) {
-            clients.addAll(pages.membersKnownTo(peer, PEER_PATIENCE));
+            clients.addAll(pages.membersKnownTo(peer, PEER_TIMEOUT));
             if (!clients.isEmpty()) {
                 break;
             }
@@ -150,16 +153,16 @@ final class Endpoints {
         EtcdSettings.Srv srv = settings.srv().orElseThrow();
         String where = settings.section() + "." + settings.hostsKey() + " is '" + srv.domain() + "'";
         String remedy = "; add SRV records for _etcd-client._tcp." + srv.domain()
-                + " (or _etcd-client-ssl), or name the servers by " + settings.section() + ".hosts";
+                + " (or _etcd-client-ssl), or list the servers in " + settings.section() + ".hosts";
         try {
             if (lookUp(srv)
                     .get(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS)
                     .isEmpty()) {
-                throw new DcsUnavailableException(where + ", where DNS names no server of etcd" + remedy);
+                throw new DcsUnavailableException(where + ", but DNS has no etcd SRV records for this domain" + remedy);
             }
         } catch (TimeoutException e) {
             throw new DcsUnavailableException(
-                    where + ", and DNS has not answered within "
+                    where + ", but the DNS SRV lookup did not finish within "
                             + deadline.timeout().toMillis() + " ms",
                     e);
         } catch (ExecutionException e) {

@@ -25,7 +25,7 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** etcd as a store: keys, leases and watches are etcd's own; every write is a transaction, every read is agreed on. */
+/** The {@link Dcs} implementation for etcd. Every write is a transaction, and every read is linearizable. */
 final class EtcdDcs implements Dcs {
 
     private final ScheduledExecutorService watching;
@@ -35,7 +35,7 @@ final class EtcdDcs implements Dcs {
     private final KeyWriter writer;
     private final Leases leases;
     private final Watches watches;
-    private final Surroundings surroundings;
+    private final BackgroundDiscovery discovery;
 
     private EtcdDcs(EtcdSettings settings, Duration ttl, SrvLookup dns) {
         this.watching = Executors.newSingleThreadScheduledExecutor(daemons("etcd-watches"));
@@ -47,14 +47,13 @@ final class EtcdDcs implements Dcs {
         this.writer = new KeyWriter(calls);
         this.leases = new Leases(calls);
         this.watches = new Watches(connector, watching);
-        this.surroundings = new Surroundings(settings, endpoints, calls, pages, background);
+        this.discovery = new BackgroundDiscovery(settings, endpoints, calls, pages, background);
         connector.afterChange(watches::connectionChanged);
-        // Not more often than Patroni does, and never in a caller's time.
+        // Refresh the server list in the background, and no more often than Patroni does.
         long tenTtls = Math.max(1, ttl.toMillis()) * 10;
-        watching.scheduleWithFixedDelay(surroundings::lookAgain, tenTtls, tenTtls, TimeUnit.MILLISECONDS);
+        watching.scheduleWithFixedDelay(discovery::refresh, tenTtls, tenTtls, TimeUnit.MILLISECONDS);
     }
 
-    /** @throws org.pgregent.dcs.spi.DcsRefusedException if the TLS files cannot be used */
     static EtcdDcs open(EtcdSettings settings, Duration ttl, SrvLookup dns) throws DcsException {
         if (settings.tls().hasFiles()) {
             settings.tls().read();
@@ -70,11 +69,11 @@ final class EtcdDcs implements Dcs {
         };
     }
 
-    /** One range is read as of one moment, and by default after all writes that were answered before it was asked for. */
+    /** Reads all keys with one range request, which etcd serves atomically and, by default, linearizably. */
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         String first = prefix + "/";
-        // The character after the slash: the end of what begins with it.
+        // '0' follows '/' in ASCII, so this is the exclusive upper bound of all keys under the prefix.
         String end = prefix + "0";
         try {
             GetResponse answer = calls.call(
@@ -84,11 +83,11 @@ final class EtcdDcs implements Dcs {
                                     GetOption.builder()
                                             .withRange(KeyWriter.bytes(end))
                                             .build()));
-            leases.mayRead(first);
-            surroundings.lookOnce();
+            leases.rememberReadableKey(first);
+            discovery.startOnce();
             return snapshot(answer);
         } catch (Calls.LeaseGoneException gone) {
-            throw new DcsUnavailableException("etcd answers a read with an ended lease", gone);
+            throw new DcsUnavailableException("etcd unexpectedly answered a read with 'lease not found'", gone);
         }
     }
 
@@ -108,7 +107,7 @@ final class EtcdDcs implements Dcs {
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
         WriteResult result = writer.put(key, value, expect, lease, DcsDeadline.in(timeout));
-        leases.mayRead(key);
+        leases.rememberReadableKey(key);
         return result;
     }
 
@@ -146,7 +145,7 @@ final class EtcdDcs implements Dcs {
         awaitNetty();
     }
 
-    /** Netty's own thread is no daemon and ends a second after its last work; a process that ends with us should not wait for it. */
+    /** Waits for Netty's global non-daemon thread, which idles for a second and would delay the JVM's exit. */
     private static void awaitNetty() {
         try {
             GlobalEventExecutor.INSTANCE.awaitInactivity(3, TimeUnit.SECONDS);

@@ -11,7 +11,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 
-/** etcd 3.4 or later. */
+/** The DCS provider for etcd 3.4 or later. */
 public final class EtcdProvider implements DcsProvider {
 
     @Override
@@ -25,8 +25,8 @@ public final class EtcdProvider implements DcsProvider {
     }
 
     /**
-     * With its usual timers etcd grants 2 s and more, and takes 1 to 2.2 s to replace a lost leading server, during which
-     * nothing is renewed. A shorter ttl would make every such loss a loss of the lease.
+     * Returns 5 s. By default, etcd grants no lease shorter than 2 s, and an etcd leader election blocks renewals for
+     * up to 2.2 s. With a shorter ttl, every such election would cost the agent its lease.
      */
     @Override
     public Duration shortestTtl() {

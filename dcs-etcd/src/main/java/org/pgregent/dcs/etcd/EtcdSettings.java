@@ -11,25 +11,24 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.SettingsReader;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The section {@code etcd3} or {@code etcd} of the configuration. Unknown keys are ignored; the agent warns of them.
+ * The {@code etcd3} or {@code etcd} section of the configuration.
  *
- * @param hostsKey the key that names the servers, for messages
- * @param hosts the servers; empty if DNS names them
- * @param srv where DNS names them
- * @param asksForMembers whether the servers may be asked for further ones; a proxy may not be passed by
+ * @param hostsKey the name of the setting that specifies the servers, for error messages
+ * @param hosts empty if the servers come from DNS SRV records
+ * @param discoversMembers false with proxies, which must not be bypassed
  */
 record EtcdSettings(
         String section,
         String hostsKey,
         List<Endpoint> hosts,
         Optional<Srv> srv,
-        boolean asksForMembers,
+        boolean discoversMembers,
         Optional<Login> login,
         Tls tls) {
 
@@ -38,14 +37,14 @@ record EtcdSettings(
     static final Map<String, Object> DEFAULTS =
             Map.of("port", Endpoint.DEFAULT_PORT, "protocol", "http", "use_proxies", false);
 
-    /** What names the servers, the strongest first. */
-    private static final List<String> PLACES =
+    /** The configuration keys that can specify the servers, in order of precedence. */
+    private static final List<String> SERVER_KEYS =
             List.of("proxy", "url", "srv", "discovery_srv", "srv_domain", "hosts", "host");
 
-    /** A domain whose SRV records name the servers, and what is appended to the name of the service. */
+    /** The domain whose SRV records list the servers, and the {@code srv_suffix} setting. */
     record Srv(String domain, Optional<String> suffix) {}
 
-    /** The password is not to be seen in any text. */
+    /** The etcd credentials. {@code toString} omits the password to keep it out of logs. */
     record Login(String user, String password) {
         @Override
         public String toString() {
@@ -53,89 +52,89 @@ record EtcdSettings(
         }
     }
 
-    /** Where the servers are, with what a URL says besides. */
-    private record Place(List<Endpoint> hosts, Optional<Login> login) {}
+    /** The configured servers, and the credentials if they were part of the URL. */
+    private record ServerList(List<Endpoint> hosts, Optional<Login> login) {}
 
     EtcdSettings {
         hosts = List.copyOf(hosts);
     }
 
     static EtcdSettings parse(String section, Map<String, Object> settings) throws DcsRefusedException {
-        return new Parser(section, settings).parse();
+        SettingsReader in = new SettingsReader(section, settings, DEFAULTS);
+        return in.check(new Parser(section, in).parse());
     }
 
-    private record Parser(String section, Map<String, Object> settings) {
+    private record Parser(String section, SettingsReader in) {
 
         EtcdSettings parse() throws DcsRefusedException {
-            List<String> given = PLACES.stream().filter(settings::containsKey).toList();
+            List<String> given = SERVER_KEYS.stream()
+                    .filter(key -> in.value(key).isPresent())
+                    .toList();
             if (given.isEmpty()) {
-                throw refused(
+                throw in.refused(
                         "hosts",
                         "is missing",
-                        "name the servers by " + section + ".hosts (host:port, ...), or by host, url, proxy or srv");
+                        "list the etcd servers in " + section
+                                + ".hosts (host:port, ...), or set host, url, proxy or srv");
             }
             String key = given.get(0);
             if (given.size() > 1) {
                 LOG.warn(
-                        "{}.{} names the servers; {} of {} not used",
+                        "Using the etcd servers from {}.{}; ignoring the settings {} in section {}",
                         section,
                         key,
                         given.subList(1, given.size()),
                         section);
             }
             boolean https = https();
-            boolean proxies = isTrue("use_proxies") || key.equals("proxy");
+            boolean proxies = in.flag("use_proxies") || key.equals("proxy");
             if (key.contains("srv")) {
                 if (proxies) {
-                    throw refused(
+                    throw in.refused(
                             "use_proxies",
-                            "is true, but " + section + "." + key + " finds the servers themselves",
-                            "name the proxies by " + section + ".hosts, or set use_proxies to false");
+                            "is true, but " + section + "." + key + " discovers etcd servers, not proxies",
+                            "list the proxies in " + section + ".hosts, or set use_proxies to false");
                 }
-                Srv srv = new Srv(text(key).orElseThrow(() -> empty(key)), text("srv_suffix"));
-                // Which protocol it is goes with the name of the record that is found.
+                Srv srv = new Srv(in.text(key).orElseThrow(() -> empty(key)), in.text("srv_suffix"));
+                // Keep the TLS files even with protocol http: the SRV record found later may require TLS.
                 return new EtcdSettings(section, key, List.of(), Optional.of(srv), true, login(), tls(true));
             }
-            Place place = place(key, https);
+            ServerList place = serverList(key, https);
             boolean tls = place.hosts.get(0).tls();
             Optional<Login> login = place.login.isPresent() ? place.login : login();
             return new EtcdSettings(section, key, place.hosts, Optional.empty(), !proxies, login, tls(tls));
         }
 
-        private Place place(String key, boolean https) throws DcsRefusedException {
+        private ServerList serverList(String key, boolean https) throws DcsRefusedException {
             return switch (key) {
                 case "proxy", "url" -> url(key);
                 case "host" -> {
                     List<Endpoint> hosts = hosts(key, https);
                     if (hosts.size() != 1) {
-                        throw refused(
-                                key, "names " + hosts.size() + " servers", "use " + section + ".hosts for several");
+                        throw in.refused(
+                                key,
+                                "lists " + hosts.size() + " servers",
+                                "use " + section + ".hosts for more than one server");
                     }
-                    yield new Place(hosts, Optional.empty());
+                    yield new ServerList(hosts, Optional.empty());
                 }
-                default -> new Place(hosts(key, https), Optional.empty());
+                default -> new ServerList(hosts(key, https), Optional.empty());
             };
         }
 
         private List<Endpoint> hosts(String key, boolean https) throws DcsRefusedException {
             List<Endpoint> hosts = new ArrayList<>();
-            Object value = settings.get(key);
-            List<?> items = value instanceof List<?> list
-                    ? list
-                    : List.of(String.valueOf(value).split(","));
-            for (Object item : items) {
-                // Items of a list taken from the environment may be quoted within the text.
-                String bare = String.valueOf(item).trim().replaceAll("^['\"]|['\"]$", "");
-                if (bare.isBlank()) {
-                    continue;
-                }
+            // "port" applies only to hosts listed without a port, so Endpoint.parse checks its range when used.
+            int port = (int) in.number("port", Integer.MIN_VALUE, Integer.MAX_VALUE, "use a number from 1 to 65535")
+                    .orElse(1);
+            for (String bare : in.unquotedList(key)) {
                 try {
-                    hosts.add(Endpoint.parse(bare, port(), https));
+                    hosts.add(Endpoint.parse(bare, port, https));
                 } catch (IllegalArgumentException e) {
-                    throw refused(
+                    throw in.refused(
                             key,
                             "has the entry '" + withoutPassword(bare) + "': " + e.getMessage(),
-                            "write host:port, or one URL as " + section + ".url");
+                            "use host:port, or put a single URL in " + section + ".url");
                 }
             }
             if (hosts.isEmpty()) {
@@ -144,49 +143,41 @@ record EtcdSettings(
             return hosts;
         }
 
-        private int port() throws DcsRefusedException {
-            String port = textOrDefault("port");
-            try {
-                return Integer.parseInt(port);
-            } catch (NumberFormatException e) {
-                throw refused("port", "is '" + port + "'", "write a number from 1 to 65535");
-            }
-        }
-
-        private Place url(String key) throws DcsRefusedException {
-            String text = text(key).orElseThrow(() -> empty(key));
-            String remedy = "write http://host:port or https://host:port";
+        private ServerList url(String key) throws DcsRefusedException {
+            String text = in.text(key).orElseThrow(() -> empty(key));
+            String remedy = "use http://host:port or https://host:port";
             try {
                 URI uri = new URI(text);
                 Endpoint endpoint = Endpoint.of(uri);
                 String path = uri.getRawPath();
                 if ((path != null && !path.isEmpty() && !path.equals("/")) || uri.getRawQuery() != null) {
-                    throw refused(
+                    throw in.refused(
                             key,
-                            "is '" + withoutPassword(text) + "', but etcd's v3 API cannot be reached below a path",
+                            "is '" + withoutPassword(text)
+                                    + "', but etcd's v3 API does not support a URL path or query",
                             remedy);
                 }
                 String user = uri.getRawUserInfo();
                 if (user == null) {
-                    return new Place(List.of(endpoint), Optional.empty());
+                    return new ServerList(List.of(endpoint), Optional.empty());
                 }
                 int colon = user.indexOf(':');
                 if (colon <= 0 || colon == user.length() - 1) {
-                    throw refused(key, "has a user without a password", "write user:password@ before the host");
+                    throw in.refused(key, "has a user without a password", "put user:password@ before the host");
                 }
-                return new Place(
+                return new ServerList(
                         List.of(endpoint),
                         Optional.of(new Login(decoded(user.substring(0, colon)), decoded(user.substring(colon + 1)))));
             } catch (URISyntaxException e) {
-                // Its message repeats the whole text, which may hold a password.
-                throw refused(key, "is '" + withoutPassword(text) + "', which is no URL", remedy);
+                // Omit the exception: its message quotes the URL, which may contain a password.
+                throw in.refused(key, "is '" + withoutPassword(text) + "', which is not a valid URL", remedy);
             } catch (IllegalArgumentException e) {
-                throw refused(key, "is '" + withoutPassword(text) + "': " + e.getMessage(), remedy);
+                throw in.refused(key, "is '" + withoutPassword(text) + "': " + e.getMessage(), remedy);
             }
         }
 
         private static String decoded(String text) {
-            // Unlike in a form, a plus sign is itself here.
+            // URLDecoder would turn '+' into a space, which is correct only for HTML form data.
             return URLDecoder.decode(text.replace("+", "%2B"), StandardCharsets.UTF_8);
         }
 
@@ -195,20 +186,20 @@ record EtcdSettings(
         }
 
         private boolean https() throws DcsRefusedException {
-            String protocol = textOrDefault("protocol").toLowerCase(Locale.ROOT);
+            String protocol = in.text("protocol").orElseThrow().toLowerCase(Locale.ROOT);
             if (!protocol.equals("http") && !protocol.equals("https")) {
-                throw refused("protocol", "is '" + protocol + "'", "write http or https");
+                throw in.refused("protocol", "is '" + protocol + "'", "use http or https");
             }
             return protocol.equals("https");
         }
 
         private Optional<Login> login() throws DcsRefusedException {
-            Optional<String> user = text("username");
-            Optional<String> password = text("password");
+            Optional<String> user = in.text("username");
+            Optional<String> password = in.text("password");
             if (user.isPresent() != password.isPresent()) {
                 throw user.isPresent()
-                        ? refused("password", "is missing", "set it, or leave out " + section + ".username")
-                        : refused("username", "is missing", "set it, or leave out " + section + ".password");
+                        ? in.refused("password", "is missing", "set it, or remove " + section + ".username")
+                        : in.refused("username", "is missing", "set it, or remove " + section + ".password");
             }
             return user.map(name -> new Login(name, password.orElseThrow()));
         }
@@ -219,51 +210,31 @@ record EtcdSettings(
             Optional<Path> key = file("key", used);
             if (!used) {
                 if (cacert.isPresent() || cert.isPresent()) {
-                    LOG.warn("{}: nothing is encrypted, the TLS files are not used; set protocol to https", section);
+                    LOG.warn(
+                            "Connections to etcd are not encrypted although section {} has TLS files; set protocol to https",
+                            section);
                 }
                 return new Tls(section, Optional.empty(), Optional.empty(), Optional.empty());
             }
             if (key.isPresent() && cert.isEmpty()) {
-                throw refused("cert", "is missing, but " + section + ".key is set", "set both, or none");
+                throw in.refused("cert", "is missing, but " + section + ".key is set", "set both or neither");
             }
             return new Tls(section, cacert, cert, key);
         }
 
         private Optional<Path> file(String key, boolean used) throws DcsRefusedException {
-            Optional<Path> path = text(key).map(Path::of);
+            Optional<Path> path = in.path(key);
             if (used && path.isPresent() && !Files.isReadable(path.get())) {
-                throw refused(
-                        key, "is '" + path.get() + "', which cannot be read", "give a PEM file this user may read");
+                throw in.refused(
+                        key,
+                        "is '" + path.get() + "', which cannot be read",
+                        "specify a PEM file that the agent's user can read");
             }
             return path;
         }
 
-        private boolean isTrue(String key) throws DcsRefusedException {
-            String value = textOrDefault(key).toLowerCase(Locale.ROOT);
-            return switch (value) {
-                case "true", "yes", "on", "1" -> true;
-                case "false", "no", "off", "0" -> false;
-                default -> throw refused(key, "is '" + value + "'", "write true or false");
-            };
-        }
-
-        private Optional<String> text(String key) {
-            @Nullable Object value = settings.get(key);
-            return Optional.ofNullable(value)
-                    .map(some -> String.valueOf(some).trim())
-                    .filter(some -> !some.isEmpty());
-        }
-
-        private String textOrDefault(String key) {
-            return text(key).orElse(String.valueOf(DEFAULTS.get(key)));
-        }
-
         private DcsRefusedException empty(String key) {
-            return refused(key, "is empty", "name at least one server");
-        }
-
-        private DcsRefusedException refused(String key, String what, String remedy) {
-            return new DcsRefusedException(section + "." + key + " " + what + "; " + remedy);
+            return in.refused(key, "is empty", "specify at least one server");
         }
     }
 }

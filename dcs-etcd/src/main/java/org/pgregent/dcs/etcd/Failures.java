@@ -11,7 +11,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 
-/** Reads what etcd, gRPC and TLS say when something fails. */
+/** Classifies the errors of etcd, gRPC and TLS, and converts them into DCS exceptions. */
 final class Failures {
 
     private final EtcdSettings settings;
@@ -20,66 +20,70 @@ final class Failures {
         this.settings = settings;
     }
 
-    /** The token has run out, or the server has forgotten it: nothing was done, and a new one helps. */
+    /** Returns whether etcd rejected the token. The request then had no effect and may be retried. */
     static boolean isTokenInvalid(AttemptFailedException failure) {
-        return says(failure, "invalid auth token") || says(failure, "revision of auth store is old");
+        return hasMessage(failure, "invalid auth token") || hasMessage(failure, "revision of auth store is old");
     }
 
-    /** A user is given, but the servers want none. */
     static boolean isAuthOff(AttemptFailedException failure) {
-        return says(failure, "authentication is not enabled");
+        return hasMessage(failure, "authentication is not enabled");
     }
 
     static boolean isLeaseGone(AttemptFailedException failure) {
-        return says(failure, "requested lease not found");
+        return hasMessage(failure, "requested lease not found");
     }
 
-    /** An answer that the server itself gave, which says that nothing was done. */
-    Optional<DcsException> answer(AttemptFailedException failure, String what) {
+    /** Returns the exception for a request that etcd rejected without executing it; empty for other failures. */
+    Optional<DcsException> rejection(AttemptFailedException failure, String operation) {
         String section = settings.section();
-        String user = settings.login().map(login -> "'" + login.user() + "'").orElse("nobody");
-        if (says(failure, "invalid user ID or password")) {
+        String user = settings.login().map(login -> "'" + login.user() + "'").orElse("not set");
+        if (hasMessage(failure, "invalid user ID or password")) {
             return refused(
                     failure,
                     section + ".username is " + user
-                            + ", and etcd does not take the password; set username and password as etcd knows them");
+                            + ", and etcd rejected the credentials; set username and password to those of an etcd user");
         }
-        if (says(failure, "user name is empty")) {
+        if (hasMessage(failure, "user name is empty")) {
             return refused(
                     failure,
                     section
-                            + ".username is missing, but etcd wants a login; set username and password of a user who may"
+                            + ".username is missing, but etcd requires authentication; set username and password of a user who may"
                             + " read and write the cluster's keys");
         }
-        if (says(failure, "permission denied")) {
+        if (hasMessage(failure, "permission denied")) {
             return refused(
                     failure,
-                    section + ".username is " + user + ", who may not " + what
+                    section + ".username is " + user + ", and etcd denied permission to " + operation
                             + "; grant that user's role readwrite on the prefix of the cluster's keys");
         }
-        if (says(failure, "request is too large") || says(failure, "message larger than max")) {
+        if (hasMessage(failure, "request is too large") || hasMessage(failure, "message larger than max")) {
             return refused(
-                    failure, what + ": too large for etcd; raise --max-request-bytes of the servers, or store less");
+                    failure,
+                    operation
+                            + ": the request is too large for etcd; raise --max-request-bytes on the servers, or reduce the value's size");
         }
         if (failure.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            return refused(failure, what + ": the server does not support this request; etcd 3.4 or later is needed");
+            return refused(
+                    failure, operation + ": the server does not support this request; etcd 3.4 or later is needed");
         }
-        if (says(failure, "too large lease TTL")) {
-            return refused(failure, what + ": the lease is longer than etcd allows; lower ttl");
+        if (hasMessage(failure, "too large lease TTL")) {
+            return refused(failure, operation + ": the lease is longer than etcd allows; lower ttl");
         }
-        if (says(failure, "database space exceeded")) {
+        if (hasMessage(failure, "database space exceeded")) {
             return Optional.of(new DcsUnavailableException(
-                    what + ": etcd's database is full; compact and defragment it, then disarm the alarm (etcdctl alarm"
+                    operation
+                            + ": etcd's database is full; compact and defragment it, then disarm the alarm (etcdctl alarm"
                             + " disarm)",
                     failure));
         }
-        if (says(failure, "too many requests")) {
-            return Optional.of(new DcsUnavailableException(what + ": etcd has too many requests", failure));
+        if (hasMessage(failure, "too many requests")) {
+            return Optional.of(
+                    new DcsUnavailableException(operation + ": etcd is overloaded (too many requests)", failure));
         }
         return Optional.empty();
     }
 
-    /** What is wrong with TLS for good, as far as this one server goes. */
+    /** Returns the exception for a TLS error with this server that a retry cannot fix; empty for any other failure. */
     Optional<DcsRefusedException> tls(AttemptFailedException failure, Endpoint server) {
         String section = settings.section();
         String where = section + "." + settings.hostsKey() + ": the server " + server.authority();
@@ -89,36 +93,41 @@ final class Failures {
         }
         String all = messages(ssl);
         if (ssl.getClass().getSimpleName().equals("NotSslRecordException")) {
-            return refusedTls(ssl, where + " does not speak TLS; set " + section + ".protocol to http");
+            return refusedTls(ssl, where + " does not use TLS; set " + section + ".protocol to http");
         }
         if (all.contains("no subject alternative") || all.contains("no name matching")) {
             return refusedTls(
                     ssl,
-                    where + " has a certificate for another name; write the name it has, or issue one for this name");
+                    where
+                            + " has a certificate for another name; use a host name from the certificate, or reissue it for this host");
         }
         if (find(ssl, CertificateExpiredException.class) != null || all.contains("validity check failed")) {
             return refusedTls(
-                    ssl, where + " has a certificate that is not valid now; renew it, or set the clock right");
+                    ssl,
+                    where
+                            + " has a certificate that has expired or is not yet valid; renew it, or correct the system clock");
         }
         if (find(ssl, CertificateException.class) != null || all.contains("pkix path")) {
             return refusedTls(
                     ssl,
-                    where + " has a certificate that " + section + ".cacert ("
-                            + settings.tls().cacert().map(Object::toString).orElse("not set: the JDK's authorities")
-                            + ") does not vouch for; set cacert to the authority that issued it");
+                    where + " has a certificate that cannot be verified with " + section + ".cacert ("
+                            + settings.tls()
+                                    .cacert()
+                                    .map(Object::toString)
+                                    .orElse("not set: using the JDK's default CAs")
+                            + "); set cacert to the CA that issued the certificate");
         }
-        if (isAboutOurs(all)) {
+        if (isClientCertificateRejected(all)) {
             return refusedTls(
                     ssl,
                     where + " does not accept " + section + ".cert ("
                             + settings.tls().cert().map(Object::toString).orElse("not set")
-                            + "); set cert and key to a certificate of an authority it trusts and its key");
+                            + "); set cert and key to a client certificate from a CA that the server trusts");
         }
         return Optional.empty();
     }
 
-    /** The alert by which a server ends a handshake names what it finds wrong with the client's certificate or key. */
-    static boolean isAboutOurs(String messages) {
+    static boolean isClientCertificateRejected(String messages) {
         return messages.contains("fatal alert")
                 && (messages.contains("certificate")
                         || messages.contains("unknown_ca")
@@ -133,11 +142,11 @@ final class Failures {
         return Optional.of(new DcsRefusedException(message, ssl));
     }
 
-    private static boolean says(AttemptFailedException failure, String words) {
-        return messages(failure).contains(words.toLowerCase(Locale.ROOT));
+    private static boolean hasMessage(AttemptFailedException failure, String fragment) {
+        return messages(failure).contains(fragment.toLowerCase(Locale.ROOT));
     }
 
-    /** Of the whole chain, in lower case: a failed login is only a cause of the failed request. */
+    /** Joins the messages of the whole cause chain, because authentication errors appear only as a cause. */
     static String messages(Throwable failure) {
         StringBuilder all = new StringBuilder();
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
@@ -155,7 +164,7 @@ final class Failures {
         return null;
     }
 
-    /** The last word in the chain, which is the nearest to what happened: "Connection refused" rather than "io exception". */
+    /** Returns the innermost cause's message, such as "Connection refused" rather than "io exception". */
     static String reason(AttemptFailedException failure) {
         Throwable last = failure;
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {

@@ -19,7 +19,7 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The few plain pages of an etcd server we look at: its version, its members as its peers see them, its old API. */
+/** Queries the non-gRPC endpoints of an etcd server: the version, the peer port's member list, and the v2 API. */
 final class HttpPages {
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpPages.class);
@@ -35,31 +35,31 @@ final class HttpPages {
         this.executor = executor;
     }
 
-    /** Empty if there was no answer, whatever the reason. */
+    /** Sends a GET request. Returns empty if there is no response, for whatever reason. */
     Optional<Page> get(Endpoint server, String path, Duration timeout) throws InterruptedException {
         try {
-            return Optional.of(ask(server, path, timeout));
+            return Optional.of(fetch(server, path, timeout));
         } catch (IOException | DcsRefusedException e) {
-            LOG.debug("no answer from {}", server, e);
+            LOG.debug("GET {}{} failed", server, path, e);
             return Optional.empty();
         }
     }
 
-    /** Whether there is TLS, be it that each side rejects the other's certificate. */
-    boolean speaksTls(Endpoint server, Duration timeout) throws InterruptedException {
+    /** Returns whether the server uses TLS. A handshake that fails because of a certificate also counts. */
+    boolean usesTls(Endpoint server, Duration timeout) throws InterruptedException {
         try {
-            ask(new Endpoint(server.host(), server.port(), true), "/version", timeout);
+            fetch(new Endpoint(server.host(), server.port(), true), "/version", timeout);
             return true;
         } catch (IOException e) {
             return Failures.find(e, CertificateException.class) != null
                     || Failures.messages(e).contains("pkix path")
-                    || Failures.isAboutOurs(Failures.messages(e));
+                    || Failures.isClientCertificateRejected(Failures.messages(e));
         } catch (DcsRefusedException e) {
             return false;
         }
     }
 
-    private Page ask(Endpoint server, String path, Duration timeout)
+    private Page fetch(Endpoint server, String path, Duration timeout)
             throws IOException, InterruptedException, DcsRefusedException {
         HttpClient.Builder builder = HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
@@ -74,7 +74,7 @@ final class HttpPages {
         return new Page(response.statusCode(), response.body());
     }
 
-    /** Where the members of the cluster serve clients, as this peer says. */
+    /** Queries the peer port of a server and returns the client addresses of all etcd members. */
     List<Endpoint> membersKnownTo(Endpoint peer, Duration timeout) throws InterruptedException {
         Optional<Page> page = get(peer, "/members", timeout).filter(answer -> answer.status == 200);
         List<Endpoint> members = new ArrayList<>();
@@ -84,7 +84,10 @@ final class HttpPages {
                     members.add(Endpoint.of(URI.create(url)));
                 }
             } catch (IOException | IllegalArgumentException e) {
-                LOG.warn("{} answers with a list of members that cannot be read", peer.page("/members"), e);
+                LOG.warn(
+                        "Could not parse the etcd member list from {}; some servers may stay unknown",
+                        peer.page("/members"),
+                        e);
             }
         }
         return members;

@@ -24,21 +24,18 @@ import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.WriteResult;
 
 /**
- * Conditional writes of one key, each one transaction: compare, then write, or else tell what is there. A version is the revision
- * of the key's last change, which etcd never gives twice, to no key and in no life of it.
- *
- * <p>jetcd cannot compare the lease a key hangs on. It need not: a key that is still at a revision at which it was seen on a
- * lease is still on it, and while such a key is there its lease has not ended. So {@link Expect.HeldBy} compares the revision
- * at which we wrote the key, and if that does not fit, the one at which the answer shows it on the lease. A transaction that did
- * not fit has done nothing, so trying another revision is no retry of a write.
+ * Writes a key conditionally, in one etcd transaction. A key's version is its modification revision, which etcd never
+ * reuses. {@link Expect.HeldBy} requires the key to be attached to a lease, but jetcd cannot compare leases. The
+ * transaction therefore checks that the key is unchanged since our last write with that lease. If the key has changed
+ * but the response shows it still attached to the lease, the write is retried with the new revision.
  */
 final class KeyWriter {
 
-    /** Fits no key, not even an absent one: a way to look only. */
+    /** A revision that matches no key, not even an absent one, so that the transaction only reads. */
     private static final long NEVER = -1;
 
     private final Calls calls;
-    /** At which revision a key was last written with a lease; a guess, the transaction decides. */
+    /** The revision at which we last wrote each key with a lease. It may be stale; the transaction verifies it. */
     private final Map<String, Long> lastWritten = new ConcurrentHashMap<>();
 
     KeyWriter(Calls calls) {
@@ -69,7 +66,8 @@ final class KeyWriter {
         try {
             return write(key, expect, delete, deadline);
         } catch (Calls.LeaseGoneException gone) {
-            throw new DcsUnavailableException("etcd answers a deletion with an ended lease", gone);
+            throw new DcsUnavailableException(
+                    "etcd unexpectedly answered the deletion of " + key + " with 'lease not found'", gone);
         }
     }
 
@@ -103,8 +101,8 @@ final class KeyWriter {
                 return new WriteResult.Conflict(current.map(KeyWriter::version));
             }
             if (deadline.isOver()) {
-                throw new DcsUnavailableException("nothing was written to " + key + " within "
-                        + deadline.timeout().toMillis() + " ms: it keeps changing");
+                throw new DcsUnavailableException("could not write " + key + " within "
+                        + deadline.timeout().toMillis() + " ms: the key keeps being modified concurrently");
             }
             revision = current.get().getModRevision();
         }

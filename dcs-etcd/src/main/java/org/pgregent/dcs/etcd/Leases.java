@@ -10,33 +10,24 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Lease;
 
 /**
- * Leases, and when the renewal of one is a proof.
+ * Grants, renews and revokes etcd leases. etcd starts counting the ttl after we have sent the request, so a lease can
+ * expire early only through clock drift. {@link Lease#slack} allows 500 ppm each for our clock and the server's.
  *
- * <p><b>How early a lease may end.</b> The leading server of etcd counts a lease from when it has taken the grant or the renewal,
- * which is after the request was sent. It ends it no earlier than its ttl later, looks for ended ones twice a second and
- * has the end agreed on like any write. A server that takes the lead counts every lease from the start again. A ttl it finds too
- * short it raises, and says so. All of that only makes a lease longer. What remains is that the server's clock may run
- * faster than ours: clocks are kept in step by up to 500 millionths faster or slower each, so a thousandth of the ttl is slack.
- *
- * <p><b>What a renewal is worth.</b> etcd does not agree on a renewal: the server that believes to lead only notes it. One
- * that was replaced while it stood still believes so for a moment after it wakes, and confirms renewals that its successor
- * never hears of. But each answer carries the term of the last write the answering server has applied, and a read that is
- * agreed on is answered only by a server that has applied the present lead's first write. So: if an agreed read, sent after the
- * renewal was confirmed, still shows the term that the renewal showed, then one and the same server had the lead from before
- * the renewal until after it, and it was the one that noted it. Otherwise the renewal is made again. "There is no such lease" is
- * believed only between two such reads of one term. The proof is in {@code docs/adr/0007-etcd.md}.
+ * <p>Renewals bypass Raft, so an etcd leader that was replaced while frozen may confirm renewals that its successor
+ * never sees. A renewal therefore counts only if a linearizable read after it shows the same Raft term, and "lease not
+ * found" counts only between two reads with the same term. The proof is in {@code docs/adr/0007-etcd.md}.
  */
 final class Leases {
 
     private final Calls calls;
-    /** A key this connection's user may certainly read: one it has just read or written. */
+    /** The key that a renewal reads to get the Raft term. We have accessed it before, so we have permission. */
     private volatile String readableKey = "/";
 
     Leases(Calls calls) {
         this.calls = calls;
     }
 
-    void mayRead(String key) {
+    void rememberReadableKey(String key) {
         readableKey = key;
     }
 
@@ -61,7 +52,7 @@ final class Leases {
             Duration given = Duration.ofSeconds(granted.getTTL());
             return new Lease(id(granted.getID()), given, slack(given));
         } catch (Calls.LeaseGoneException gone) {
-            throw new DcsUnavailableException("etcd answers a grant with an ended lease", gone);
+            throw new DcsUnavailableException("etcd unexpectedly answered a lease grant with 'lease not found'", gone);
         }
     }
 
@@ -69,7 +60,7 @@ final class Leases {
         OptionalLong before = OptionalLong.empty();
         while (true) {
             OptionalLong renewedIn = keepAlive(lease, deadline);
-            long term = agreedTerm(deadline);
+            long term = linearizableTerm(deadline);
             if (renewedIn.isPresent() && renewedIn.getAsLong() == term) {
                 return true;
             }
@@ -80,7 +71,7 @@ final class Leases {
         }
     }
 
-    /** In which term the answering server was when it confirmed the renewal; empty if it knows no such lease. */
+    /** Renews the lease once and returns the response's Raft term, or empty if the lease was not found. */
     private OptionalLong keepAlive(Lease lease, DcsDeadline deadline) throws DcsException {
         try {
             return OptionalLong.of(calls.call(
@@ -93,8 +84,11 @@ final class Leases {
         }
     }
 
-    /** As a write: that this read failed leaves open whether the lease was renewed. */
-    private long agreedTerm(DcsDeadline deadline) throws DcsException {
+    /**
+     * Returns the Raft term of a linearizable read. The call is classified as a write, because if it fails, the outcome
+     * of the preceding renewal is unknown.
+     */
+    private long linearizableTerm(DcsDeadline deadline) throws DcsException {
         try {
             return calls.call(
                             Calls.Kind.WRITE,
@@ -109,7 +103,7 @@ final class Leases {
                     .getHeader()
                     .getRaftTerm();
         } catch (Calls.LeaseGoneException gone) {
-            throw new DcsUnavailableException("etcd answers a read with an ended lease", gone);
+            throw new DcsUnavailableException("etcd unexpectedly answered a read with 'lease not found'", gone);
         }
     }
 

@@ -11,26 +11,21 @@ import javax.naming.NamingException;
 import javax.naming.directory.Attribute;
 import javax.naming.directory.InitialDirContext;
 
-/**
- * Finds servers by DNS SRV records, with the JDK's own DNS client. Blocks for up to some seconds: not for a caller's thread.
- *
- * @param dns which DNS server to ask, as JNDI writes it
- */
+/** Finds etcd servers in SRV records at the JNDI URL {@code dns}. Lookups block, so run them in the background. */
 record SrvLookup(String dns) {
 
-    /** Ask the servers this machine is set up with. */
+    /** The JNDI URL that selects the DNS servers configured in the operating system. */
     static final String SYSTEM = "dns:";
 
-    /** In the order in which they are tried; the first name that exists is it. */
+    /** The SRV service names in lookup order; the first one that has records is used. */
     private static final List<String> SERVICES =
             List.of("etcd-client-ssl", "etcd-client", "etcd-ssl", "etcd", "etcd-server-ssl", "etcd-server");
 
-    /** @param arePeers these are the ports among servers; ask there for those for clients */
+    /** If {@code arePeers}, the endpoints are etcd peer ports, which must be queried for the client addresses. */
     record Found(String name, List<Endpoint> endpoints, boolean arePeers) {}
 
     private record Ranked(int priority, int weight, Endpoint endpoint) {}
 
-    /** Empty if DNS has none of the names. */
     Optional<Found> find(EtcdSettings.Srv srv) throws NamingException {
         for (String service : SERVICES) {
             String suffix = srv.suffix().map(text -> "-" + text).orElse("");
@@ -43,7 +38,7 @@ record SrvLookup(String dns) {
         return Optional.empty();
     }
 
-    // Of JNDI, which wants a Hashtable, only its DNS client is used; that makes texts of what it gets, and no objects.
+    // JNDI requires a Hashtable. Only its DNS provider is used, which returns strings and deserializes no objects.
     @SuppressWarnings({"BanJNDI", "JdkObsolete"})
     private List<Endpoint> records(String name, boolean tls) throws NamingException {
         Hashtable<String, String> environment = new Hashtable<>();
@@ -71,7 +66,7 @@ record SrvLookup(String dns) {
                 Endpoint endpoint = new Endpoint(fields[3].replaceAll("\\.$", ""), Integer.parseInt(fields[2]), tls);
                 ranked.add(new Ranked(Integer.parseInt(fields[0]), Integer.parseInt(fields[1]), endpoint));
             } catch (IllegalArgumentException | ArrayIndexOutOfBoundsException e) {
-                NamingException unreadable = new NamingException("no SRV record: '" + record + "'");
+                NamingException unreadable = new NamingException("malformed SRV record: '" + record + "'");
                 unreadable.initCause(e);
                 throw unreadable;
             }

@@ -16,25 +16,25 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
-/** The files of a TLS client. When a certificate is renewed they are written anew while this process runs. */
+/** The TLS files of the etcd client. They may be replaced at run time when a certificate is renewed. */
 record Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<Path> key) {
 
     boolean hasFiles() {
         return cacert.isPresent() || cert.isPresent() || key.isPresent();
     }
 
-    /** Changes when one of the files was written, replaced or has gone. */
-    String state() {
+    /** Returns a fingerprint that changes when one of the files is modified, replaced or deleted. */
+    String fingerprint() {
         List<String> states = Stream.of(cacert, cert, key)
                 .flatMap(Optional::stream)
-                .map(Tls::state)
+                .map(Tls::fingerprint)
                 .toList();
         return String.join(",", states);
     }
 
-    private static String state(Path file) {
+    private static String fingerprint(Path file) {
         try {
-            // Through links: renewal often means that a link points elsewhere.
+            // Follow symbolic links: certificates are often renewed by changing a link's target.
             BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
             return attributes.lastModifiedTime() + "/" + attributes.size() + "/" + attributes.fileKey();
         } catch (IOException gone) {
@@ -42,19 +42,17 @@ record Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<
         }
     }
 
-    /** Of the files as they are now. */
     ReloadingTls read() throws DcsRefusedException {
         try {
             return ReloadingTls.of(new TlsFiles(cacert, cert, key, Optional.empty(), true));
         } catch (IOException e) {
             throw new DcsRefusedException(
                     section + ".cacert, " + section + ".cert or " + section + ".key cannot be used: " + e.getMessage()
-                            + "; give PEM files, the key without a password",
+                            + "; specify PEM files, with an unencrypted private key",
                     e);
         }
     }
 
-    /** The same for gRPC. */
     SslContext load() throws DcsRefusedException {
         ReloadingTls read = read();
         try {
@@ -63,7 +61,7 @@ record Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<
                     .keyManager(read.keyManager())
                     .build();
         } catch (SSLException e) {
-            throw new DcsRefusedException(section + ": this JDK cannot do TLS: " + e.getMessage(), e);
+            throw new DcsRefusedException(section + ": could not initialize TLS with this JDK: " + e.getMessage(), e);
         }
     }
 }

@@ -22,17 +22,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Streams of changes, one for each watch, over the range from its first to its last key. A stream that ends, for whatever reason
- * (connection lost, history compacted, no leading server, token run out), is opened again from the present on; what happened
- * in between is unknown, so the watcher gets a hint when a stream breaks and when one begins.
- *
- * <p>All changes of state happen on one thread, the one given.
+ * Implements each watch as one etcd watch stream from its first to its last key. A failed stream is reopened at the
+ * current revision. Changes in between are lost, so the watcher is also notified when a stream fails or starts. All
+ * state changes run on the executor's single thread.
  */
 final class Watches {
 
     private static final Logger LOG = LoggerFactory.getLogger(Watches.class);
-    private static final Duration ACQUIRE = Duration.ofSeconds(1);
-    private static final long AGAIN_MILLIS = 250;
+    private static final Duration ACQUIRE_TIMEOUT = Duration.ofSeconds(1);
+    private static final long REOPEN_DELAY_MILLIS = 250;
 
     private final Connector connector;
     private final ScheduledExecutorService thread;
@@ -53,7 +51,7 @@ final class Watches {
         return stream;
     }
 
-    /** Streams go where the calls go: a server that answers no calls sends no changes either. */
+    /** Moves all watches to the newly selected etcd server, because the old one may have stopped sending events. */
     void connectionChanged() {
         streams.forEach(stream -> onThread(stream::moveToCurrent, 0));
     }
@@ -66,7 +64,7 @@ final class Watches {
         try {
             thread.schedule(step, millis, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException closed) {
-            LOG.debug("nothing is watched any more");
+            LOG.debug("Skipping an etcd watch task because the DCS client is closed");
         }
     }
 
@@ -75,7 +73,7 @@ final class Watches {
         private final TreeSet<String> keys;
         private final Runnable hint;
         private volatile boolean closed;
-        /** Counts the streams opened and given up; what an earlier one says does not matter. */
+        /** Incremented when a stream is opened or abandoned, so that callbacks of older streams are ignored. */
         private final AtomicInteger generation = new AtomicInteger();
 
         private io.etcd.jetcd.Watch.@Nullable Watcher watcher;
@@ -93,7 +91,7 @@ final class Watches {
             }
             int mine = generation.incrementAndGet();
             try {
-                Connection used = connector.acquire(DcsDeadline.in(ACQUIRE));
+                Connection used = connector.acquire(DcsDeadline.in(ACQUIRE_TIMEOUT));
                 try {
                     connection = used;
                     watcher = used.client()
@@ -103,14 +101,14 @@ final class Watches {
                     used.release();
                 }
             } catch (DcsException | RuntimeException e) {
-                LOG.debug("no watch on {} yet", keys, e);
+                LOG.debug("Could not open the etcd watch on {}; retrying", keys, e);
                 broken(mine);
             }
         }
 
         private WatchOption option() {
             return WatchOption.builder()
-                    // The end of a range is not part of it.
+                    // The end of an etcd range is exclusive; append a zero byte to include the last key.
                     .withRange(KeyWriter.bytes(keys.last() + "\0"))
                     .withCreateNotify(true)
                     .withRequireLeader(true)
@@ -136,7 +134,7 @@ final class Watches {
         private void broken(int which) {
             if (which == generation.get() && !closed) {
                 hint(generation.incrementAndGet());
-                onThread(this::open, AGAIN_MILLIS);
+                onThread(this::open, REOPEN_DELAY_MILLIS);
             }
         }
 
@@ -147,7 +145,7 @@ final class Watches {
             try {
                 hint.run();
             } catch (RuntimeException e) {
-                LOG.error("a hint on {} failed", keys, e);
+                LOG.error("Could not handle a change of the etcd keys {}; the watch continues", keys, e);
             }
         }
 
@@ -158,7 +156,6 @@ final class Watches {
             onThread(this::shut, 0);
         }
 
-        /** Called by jetcd's threads. */
         private final class Listener implements io.etcd.jetcd.Watch.Listener {
 
             private final int mine;
@@ -181,7 +178,7 @@ final class Watches {
 
             @Override
             public void onError(Throwable failure) {
-                LOG.debug("the watch on {} at {} ends", keys, used.server(), failure);
+                LOG.debug("The watch on {} at etcd server {} failed", keys, used.server(), failure);
                 onThread(() -> ended(failure), 0);
             }
 
@@ -189,7 +186,7 @@ final class Watches {
                 if (mine == generation.get()
                         && failure instanceof EtcdException etcd
                         && etcd.getErrorCode() == ErrorCode.UNAVAILABLE) {
-                    connector.failed(used);
+                    connector.switchServer(used);
                 }
                 broken(mine);
             }

@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** A DNS server over UDP that knows SRV records and nothing else (RFC 1035, RFC 2782). */
+/** A minimal UDP DNS server that answers only SRV queries (RFC 1035, RFC 2782). */
 final class DnsStub implements AutoCloseable {
 
     private static final int SRV = 33;
@@ -20,9 +20,11 @@ final class DnsStub implements AutoCloseable {
 
     private final DatagramSocket socket = new DatagramSocket(0, InetAddress.getLoopbackAddress());
     private final Map<String, List<String>> records;
-    private final List<String> asked = new CopyOnWriteArrayList<>();
+    private final List<String> queriedNames = new CopyOnWriteArrayList<>();
 
-    /** @param records "priority weight port target" for each name */
+    /**
+     * @param records the SRV records of each DNS name, in the form "priority weight port target"
+     */
     DnsStub(Map<String, List<String>> records) throws IOException {
         this.records = records;
         Thread thread = new Thread(this::serve, "dns-stub");
@@ -34,9 +36,9 @@ final class DnsStub implements AutoCloseable {
         return "dns://127.0.0.1:" + socket.getLocalPort();
     }
 
-    /** The names asked for, in order. */
-    List<String> asked() {
-        return asked;
+    /** Returns the DNS names that were queried, in order. */
+    List<String> queriedNames() {
+        return queriedNames;
     }
 
     private void serve() {
@@ -58,7 +60,7 @@ final class DnsStub implements AutoCloseable {
         query.position(12);
         String name = name(query);
         int type = query.getShort();
-        asked.add(name);
+        queriedNames.add(name);
         List<String> found = type == SRV ? records.getOrDefault(name, List.of()) : List.of();
         ByteArrayOutputStream bytes = new ByteArrayOutputStream();
         DataOutputStream out = new DataOutputStream(bytes);

@@ -13,7 +13,7 @@ import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
-/** Runs the store contract on three etcd servers. */
+/** Runs the DCS contract tests against a cluster of three etcd servers. */
 class EtcdContractIT extends DcsContract {
 
     @Override
@@ -21,13 +21,17 @@ class EtcdContractIT extends DcsContract {
         return new ClusterFixture(EtcdServer.start(EtcdServer.Setup.of(3)));
     }
 
-    /** Each connection knows all three servers, except those to the isolated server. */
+    /**
+     * Lets the DCS contract tests use a three-server etcd cluster. Clients connect to all three servers, except that
+     * {@code connectToCutOffServer} connects to only one.
+     */
     record ClusterFixture(EtcdServer cluster) implements DcsFixture {
 
         @Override
         public Set<Ability> abilities() {
             EnumSet<Ability> abilities = EnumSet.allOf(Ability.class);
-            // A restarted agent gets a new lease, and its keys move to it one by one.
+            // Skip the contract tests for resuming a lease: with etcd, a restarted agent gets a new lease and moves its
+            // keys to that lease.
             abilities.remove(Ability.TAKES_UP_FORMER_LEASE);
             return abilities;
         }
@@ -56,11 +60,14 @@ class EtcdContractIT extends DcsContract {
             return new EtcdProvider().connect(new DcsConfig("etcd3", section, node, Path.of("/nowhere"), ttl()));
         }
 
-        /** Isolates the leading server. This is the hardest case, because it believes for a while that it still leads. */
+        /**
+         * Returns a client of the single server that the test will cut off from the quorum. The etcd leader is chosen
+         * as the hardest case, because an isolated leader does not step down immediately.
+         */
         @Override
         public Dcs connectToCutOffServer(String node) throws Exception {
             Map<String, Object> section = new HashMap<>();
-            section.put("host", cluster.hosts().get(cluster.awaitLeading()));
+            section.put("host", cluster.hosts().get(cluster.awaitLeader()));
             section.put("use_proxies", true);
             return connect(node, section);
         }
@@ -75,7 +82,7 @@ class EtcdContractIT extends DcsContract {
         @Override
         public void recover() throws Exception {
             for (TcpProxy proxy : cluster.clientProxies()) {
-                proxy.pass();
+                proxy.restore();
             }
         }
 

@@ -16,7 +16,7 @@ import org.pgregent.dcs.testkit.DcsContractInContainers;
 import org.pgregent.dcs.testkit.Docker;
 import org.testcontainers.containers.GenericContainer;
 
-/** Runs the store contract on etcd in Docker. */
+/** Runs the DCS contract tests against etcd in Docker containers. */
 @Tag("long")
 class EtcdInContainersIT extends DcsContractInContainers {
 
@@ -67,7 +67,10 @@ class EtcdInContainersIT extends DcsContractInContainers {
             return 1024 * 1024;
         }
 
-        /** The addresses that the servers announce are valid only in the containers' network. */
+        /**
+         * Connects a client through the containers' mapped ports. {@code use_proxies} disables server discovery,
+         * because the addresses that the servers advertise are reachable only inside the Docker network.
+         */
         @Override
         public Dcs connect(String node) throws Exception {
             return new EtcdProvider()
@@ -80,7 +83,7 @@ class EtcdInContainersIT extends DcsContractInContainers {
         }
 
         @Override
-        protected boolean leads(GenericContainer<?> server) throws Exception {
+        protected boolean isLeader(GenericContainer<?> server) throws Exception {
             return server.execInContainer("etcdctl", "endpoint", "status")
                     .getStdout()
                     .contains(", true, ");

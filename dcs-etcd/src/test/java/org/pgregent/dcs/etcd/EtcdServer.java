@@ -22,20 +22,21 @@ import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.testkit.TestCertificates;
 
 /**
- * An etcd cluster on loopback, in its own folder. Clients reach each server through a proxy, whose address the server announces.
- * The servers reach each other through proxies as well, so tests can break either network. The servers' timers are short, so that
- * they grant short leases and replace a lost leader within a second or two.
+ * Runs an etcd cluster for tests on the loopback interface, in a temporary directory. Both client and peer traffic go
+ * through TCP proxies, whose addresses the servers advertise, so tests can disrupt either network. The heartbeat
+ * interval and election timeout are short, so the servers grant short leases and replace a failed leader within a
+ * second or two.
  */
 public final class EtcdServer implements AutoCloseable {
 
-    /** Long, because tests only wait for these events and do not measure them. */
-    private static final long PATIENCE_SECONDS = 60;
+    /** The timeout for waiting on etcd. It is generous because no test measures these waits. */
+    private static final long TIMEOUT_SECONDS = 60;
 
     /**
-     * @param members how many servers
-     * @param tls the authority of the servers' certificates; none for plain HTTP
-     * @param clientCertificates whether clients must show a certificate of the same authority
-     * @param flags further flags of the server
+     * @param members the number of servers
+     * @param tls the CA that issues the server certificates; empty for plain HTTP
+     * @param clientCertificates whether clients must present a certificate from the same CA
+     * @param flags additional etcd command-line options
      */
     public record Setup(int members, Optional<TestCertificates> tls, boolean clientCertificates, List<String> flags) {
 
@@ -61,7 +62,7 @@ public final class EtcdServer implements AutoCloseable {
     private final List<Optional<ServerProcess>> processes = new ArrayList<>();
     private Optional<TestCertificates.Issued> serverCertificate = Optional.empty();
     private Optional<TestCertificates.Issued> ownCertificate = Optional.empty();
-    private Optional<String> login = Optional.empty();
+    private Optional<String> credentials = Optional.empty();
     private int starts;
 
     private EtcdServer(Setup setup, Path folder) throws IOException {
@@ -81,12 +82,12 @@ public final class EtcdServer implements AutoCloseable {
         }
     }
 
-    /** Starts one server and waits until it serves. */
+    /** Starts a single etcd server and waits until it accepts writes. */
     public static EtcdServer start() throws IOException, InterruptedException {
         return start(Setup.of(1));
     }
 
-    /** Starts all servers and waits until they serve. */
+    /** Starts all etcd servers and waits until the cluster accepts writes. */
     public static EtcdServer start(Setup setup) throws IOException, InterruptedException {
         EtcdServer cluster = new EtcdServer(setup, Files.createTempDirectory("etcd-"));
         try {
@@ -103,12 +104,12 @@ public final class EtcdServer implements AutoCloseable {
         return setup.members;
     }
 
-    /** {@code host:port} of each server's proxy, as the key {@code hosts} wants it. */
+    /** Returns the {@code host:port} of each server's client proxy, for use in the {@code hosts} setting. */
     public List<String> hosts() {
         return clientProxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).toList();
     }
 
-    /** The section {@code etcd3} for all servers, without TLS and login. */
+    /** Returns an {@code etcd3} configuration section that lists all servers, without TLS settings or credentials. */
     public Map<String, Object> section() {
         return Map.of("hosts", hosts());
     }
@@ -195,20 +196,20 @@ public final class EtcdServer implements AutoCloseable {
 
     public void heal() throws IOException {
         for (TcpProxy proxy : peerProxies) {
-            proxy.pass();
+            proxy.restore();
         }
     }
 
-    /** The index of the leading server; empty if there is none. */
-    public Optional<Integer> leading() throws IOException, InterruptedException {
-        return leadingBut(-1);
+    /** Returns the index of the etcd leader, or empty if there is no leader. */
+    public Optional<Integer> leader() throws IOException, InterruptedException {
+        return leaderExcluding(-1);
     }
 
-    /** Like {@link #leading}, but does not ask the given server, which may not answer. */
-    public Optional<Integer> leadingBut(int notAsked) throws IOException, InterruptedException {
+    /** Like {@link #leader}, but skips the given server, which may be unresponsive. */
+    public Optional<Integer> leaderExcluding(int excluded) throws IOException, InterruptedException {
         Pattern fields = Pattern.compile("\"member_id\":(\\d+).*\"leader\":(\\d+)");
         for (int i = 0; i < setup.members; i++) {
-            if (i == notAsked || processes.get(i).filter(ServerProcess::alive).isEmpty()) {
+            if (i == excluded || processes.get(i).filter(ServerProcess::alive).isEmpty()) {
                 continue;
             }
             Matcher matcher = fields.matcher(ctl(i, "endpoint", "status", "-w", "json", "--command-timeout=5s"));
@@ -219,10 +220,10 @@ public final class EtcdServer implements AutoCloseable {
         return Optional.empty();
     }
 
-    public int awaitLeading() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
+    public int awaitLeader() throws IOException, InterruptedException {
+        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
         while (System.nanoTime() < end) {
-            Optional<Integer> leading = leading();
+            Optional<Integer> leading = leader();
             if (leading.isPresent()) {
                 return leading.get();
             }
@@ -231,24 +232,27 @@ public final class EtcdServer implements AutoCloseable {
         throw new IllegalStateException("no server of etcd takes the lead");
     }
 
-    /** Waits until a write succeeds. */
+    /** Waits until the etcd cluster accepts a test write. */
     public void awaitServing() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
-        String said = "";
+        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
+        String output = "";
         while (System.nanoTime() < end) {
             for (int i = 0; i < setup.members; i++) {
-                said = ctl(i, "put", "/serving", "yes", "--command-timeout=2s");
-                if (said.contains("OK")) {
+                output = ctl(i, "put", "/serving", "yes", "--command-timeout=2s");
+                if (output.contains("OK")) {
                     return;
                 }
             }
             TimeUnit.MILLISECONDS.sleep(50);
         }
-        throw new IllegalStateException("etcd does not serve: " + said);
+        throw new IllegalStateException("etcd does not serve: " + output);
     }
 
-    /** Turns authentication on: {@code root} keeps its password, and the given user gets all keys below {@code /}. */
-    public void wantLogin(String user, String password) throws IOException, InterruptedException {
+    /**
+     * Enables authentication. Creates the user {@code root} and the given user, who may read and write all keys under
+     * {@code /}.
+     */
+    public void enableAuthentication(String user, String password) throws IOException, InterruptedException {
         for (String[] command : new String[][] {
             {"user", "add", "root:root"},
             {"user", "add", user + ":" + password},
@@ -258,37 +262,37 @@ public final class EtcdServer implements AutoCloseable {
             {"user", "grant-role", "root", "root"},
             {"auth", "enable"}
         }) {
-            String said = ctl(0, command);
-            if (said.contains("Error:")) {
-                throw new IOException("etcdctl " + command[0] + " " + command[1] + ": " + said);
+            String output = ctl(0, command);
+            if (output.contains("Error:")) {
+                throw new IOException("etcdctl " + command[0] + " " + command[1] + ": " + output);
             }
         }
-        login = Optional.of("root:root");
+        credentials = Optional.of("root:root");
     }
 
-    /** Runs {@code etcdctl} on one server, without a proxy, and returns its output and errors. */
+    /** Runs {@code etcdctl} against one server, bypassing its proxy, and returns stdout and stderr combined. */
     public String ctl(int member, String... arguments) throws IOException, InterruptedException {
         List<String> command =
                 new ArrayList<>(List.of("etcdctl", "--endpoints=" + scheme() + "127.0.0.1:" + clientPorts.get(member)));
-        // These override etcdctl's defaults of two and five seconds.
-        command.addAll(List.of("--dial-timeout=30s", "--command-timeout=" + PATIENCE_SECONDS / 2 + "s"));
+        // Raise etcdctl's default timeouts (2 s to connect, 5 s per command).
+        command.addAll(List.of("--dial-timeout=30s", "--command-timeout=" + TIMEOUT_SECONDS / 2 + "s"));
         setup.tls.ifPresent(authority -> command.add("--cacert=" + authority.ca()));
         ownCertificate.ifPresent(own -> {
             command.add("--cert=" + own.certificate());
             command.add("--key=" + own.key());
         });
-        login.ifPresent(one -> command.add("--user=" + one));
+        credentials.ifPresent(one -> command.add("--user=" + one));
         command.addAll(List.of(arguments));
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().put("ETCDCTL_API", "3");
         Process process = builder.start();
         process.getOutputStream().close();
-        String said = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (!process.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS)) {
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
             throw new IOException("etcdctl does not end");
         }
-        return said;
+        return output;
     }
 
     @Override

@@ -27,10 +27,10 @@ class EtcdSettingsTest {
         return EtcdSettings.parse("etcd3", settings);
     }
 
-    private static void assertRefused(Map<String, Object> settings, String... words) {
+    private static void assertRefused(Map<String, Object> settings, String... fragments) {
         assertThatThrownBy(() -> parse(settings))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContainingAll(words);
+                .hasMessageContainingAll(fragments);
     }
 
     private static Map<String, Object> with(Map<String, Object> settings, String key, Object value) {
@@ -40,7 +40,7 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void theProviderIsFoundAndAnswersForBothSections() {
+    void theProviderIsFoundAndHandlesBothSections() {
         DcsProvider found = StreamSupport.stream(
                         ServiceLoader.load(DcsProvider.class).spliterator(), false)
                 .filter(provider -> provider.name().equals("etcd"))
@@ -56,12 +56,12 @@ class EtcdSettingsTest {
         assertThat(settings.hosts()).containsExactly(new Endpoint("e1", 2379, false));
         assertThat(settings.login()).isEmpty();
         assertThat(settings.srv()).isEmpty();
-        assertThat(settings.asksForMembers()).isTrue();
+        assertThat(settings.discoversMembers()).isTrue();
         assertThat(settings.tls()).isEqualTo(new Tls("etcd3", Optional.empty(), Optional.empty(), Optional.empty()));
     }
 
     @Test
-    void takesHostsAsAListOrAText() throws Exception {
+    void parsesHostsAsAListOrAString() throws Exception {
         List<Endpoint> expected = List.of(
                 new Endpoint("e1", 2379, false), new Endpoint("::1", 2380, false), new Endpoint("e3", 1, false));
         assertThat(parse(Map.of("hosts", List.of("e1", "[::1]:2380", "e3:1"))).hosts())
@@ -73,32 +73,32 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void takesProtocolAndLogin() throws Exception {
+    void parsesProtocolAndCredentials() throws Exception {
         EtcdSettings settings = parse(Map.of("host", "e1", "protocol", "https", "username", "u", "password", "p"));
         assertThat(settings.hosts()).containsExactly(new Endpoint("e1", 2379, true));
         assertThat(settings.login()).contains(new EtcdSettings.Login("u", "p"));
     }
 
     @Test
-    void aUrlGivesProtocolAddressAndLogin() throws Exception {
+    void parsesProtocolAddressAndCredentialsFromAUrl() throws Exception {
         EtcdSettings settings = parse(Map.of("url", "https://us%3Aer:pa%40ss+word@e1:4001/"));
         assertThat(settings.hosts()).containsExactly(new Endpoint("e1", 4001, true));
         assertThat(settings.login()).contains(new EtcdSettings.Login("us:er", "pa@ss+word"));
-        assertThat(settings.asksForMembers()).isTrue();
+        assertThat(settings.discoversMembers()).isTrue();
         assertThat(parse(Map.of("url", "http://[::1]")).hosts()).containsExactly(new Endpoint("::1", 2379, false));
     }
 
     @Test
-    void aProxyIsNotPassedBy() throws Exception {
-        assertThat(parse(Map.of("proxy", "http://p1:2379")).asksForMembers()).isFalse();
-        assertThat(parse(Map.of("hosts", "p1,p2", "use_proxies", "on")).asksForMembers())
+    void aProxyDisablesMemberDiscovery() throws Exception {
+        assertThat(parse(Map.of("proxy", "http://p1:2379")).discoversMembers()).isFalse();
+        assertThat(parse(Map.of("hosts", "p1,p2", "use_proxies", "on")).discoversMembers())
                 .isFalse();
         assertThat(parse(Map.of("proxy", "http://p1", "host", "e1")).hosts())
                 .containsExactly(new Endpoint("p1", 2379, false));
     }
 
     @Test
-    void dnsMayNameTheServers() throws Exception {
+    void parsesSrvSettings() throws Exception {
         EtcdSettings settings = parse(Map.of("srv", "example.org", "srv_suffix", "pg"));
         assertThat(settings.srv()).contains(new EtcdSettings.Srv("example.org", Optional.of("pg")));
         assertThat(settings.hosts()).isEmpty();
@@ -109,12 +109,12 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void unknownKeysAreNoError() throws Exception {
+    void ignoresUnknownKeys() throws Exception {
         assertThat(parse(with(HOST, "colour", "blue")).hosts()).hasSize(1);
     }
 
     @Test
-    void refusesWhatCannotWork(@TempDir Path folder) throws Exception {
+    void rejectsInvalidSettings(@TempDir Path folder) throws Exception {
         assertRefused(Map.of(), "etcd3.hosts", "missing", "host:port");
         assertRefused(Map.of("hosts", " , "), "etcd3.hosts", "empty");
         assertRefused(Map.of("host", "e1,e2"), "etcd3.host", "2 servers", "etcd3.hosts");
@@ -129,8 +129,8 @@ class EtcdSettingsTest {
         assertRefused(Map.of("srv", "example.org", "use_proxies", true), "etcd3.use_proxies", "etcd3.srv", "hosts");
         assertRefused(Map.of("url", "e1:2379"), "etcd3.url", "http://host:port");
         assertRefused(Map.of("url", "ftp://e1"), "etcd3.url", "http://host:port");
-        assertRefused(Map.of("url", "http://e1:2379/etcd"), "etcd3.url", "below a path");
-        assertRefused(Map.of("proxy", "http://e1:2379/etcd"), "etcd3.proxy", "below a path");
+        assertRefused(Map.of("url", "http://e1:2379/etcd"), "etcd3.url", "does not support a URL path");
+        assertRefused(Map.of("proxy", "http://e1:2379/etcd"), "etcd3.proxy", "does not support a URL path");
         assertRefused(Map.of("url", "http://user@e1"), "etcd3.url", "password");
         Map<String, Object> https = with(HOST, "protocol", "https");
         assertRefused(with(https, "cacert", "/no/such"), "etcd3.cacert", "/no/such", "cannot be read");
@@ -151,7 +151,7 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void noPasswordIsEverSaid() throws Exception {
+    void neverRevealsThePassword() throws Exception {
         EtcdSettings settings = parse(Map.of("url", "http://user:secret@e1"));
         assertThat(settings.toString()).contains("user").doesNotContain("secret");
         for (String url : List.of(
@@ -165,11 +165,11 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void knowsWhichServersEndLeasesWrongly() {
-        assertThat(Surroundings.mayEndLeasesWrongly(3, 4, 30)).isTrue();
-        assertThat(Surroundings.mayEndLeasesWrongly(3, 4, 31)).isFalse();
-        assertThat(Surroundings.mayEndLeasesWrongly(3, 5, 12)).isTrue();
-        assertThat(Surroundings.mayEndLeasesWrongly(3, 5, 13)).isFalse();
-        assertThat(Surroundings.mayEndLeasesWrongly(3, 6, 0)).isFalse();
+    void detectsVersionsWithTheLeaseRevocationBug() {
+        assertThat(BackgroundDiscovery.hasLeaseRevocationBug(3, 4, 30)).isTrue();
+        assertThat(BackgroundDiscovery.hasLeaseRevocationBug(3, 4, 31)).isFalse();
+        assertThat(BackgroundDiscovery.hasLeaseRevocationBug(3, 5, 12)).isTrue();
+        assertThat(BackgroundDiscovery.hasLeaseRevocationBug(3, 5, 13)).isFalse();
+        assertThat(BackgroundDiscovery.hasLeaseRevocationBug(3, 6, 0)).isFalse();
     }
 }

@@ -21,7 +21,7 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.FreePorts;
 
-/** Finds the servers by SRV records, from a DNS server of the test. */
+/** Tests the discovery of etcd servers through DNS SRV records, using a stub DNS server. */
 @Tag("long")
 class SrvIT {
 
@@ -38,7 +38,7 @@ class SrvIT {
     }
 
     private static Dcs connect(DnsStub dns, Map<String, Object> section) throws DcsException {
-        return EtcdDcs.open(EtcdSettings.parse("etcd3", section), Connected.TTL, new SrvLookup(dns.url()));
+        return EtcdDcs.open(EtcdSettings.parse("etcd3", section), EtcdTestSupport.TTL, new SrvLookup(dns.url()));
     }
 
     private static int port() {
@@ -52,17 +52,17 @@ class SrvIT {
                         "_etcd-client._tcp.example.org",
                         List.of("20 0 " + nobody + " localhost", "10 0 " + port() + " localhost")));
                 Dcs dcs = connect(dns, Map.of("srv", "example.org"))) {
-            Connected.eventually("a write", () -> Connected.put(dcs, "/srv/a", "1", Expect.anything())
+            EtcdTestSupport.eventually("a write", () -> EtcdTestSupport.put(dcs, "/srv/a", "1", Expect.anything())
                     .written());
         }
     }
 
     @Test
-    void theNamesAreTriedInOrderAndTheSuffixIsPartOfThem() throws Exception {
+    void queriesTheSrvNamesInOrderWithTheSuffix() throws Exception {
         try (DnsStub dns = new DnsStub(Map.of("_etcd-pg._tcp.example.org", List.of("0 0 " + port() + " localhost")));
                 Dcs dcs = connect(dns, Map.of("srv", "example.org", "srv_suffix", "pg"))) {
-            Connected.eventually("a read", () -> dcs.readAll("/srv", Connected.CALL) != null);
-            assertThat(dns.asked().stream().distinct())
+            EtcdTestSupport.eventually("a read", () -> dcs.readAll("/srv", EtcdTestSupport.CALL) != null);
+            assertThat(dns.queriedNames().stream().distinct())
                     .containsExactly(
                             "_etcd-client-ssl-pg._tcp.example.org",
                             "_etcd-client-pg._tcp.example.org",
@@ -72,7 +72,7 @@ class SrvIT {
     }
 
     @Test
-    void theOrderIsByPriorityThenWeight() throws Exception {
+    void sortsRecordsByPriorityThenWeight() throws Exception {
         try (DnsStub dns = new DnsStub(
                 Map.of("_etcd-client-ssl._tcp.example.org", List.of("20 9 1 c.", "10 1 2 b.", "10 5 3 a.")))) {
             SrvLookup.Found found = new SrvLookup(dns.url())
@@ -86,7 +86,7 @@ class SrvIT {
     }
 
     @Test
-    void peersAreAskedWhereTheyServeClients() throws Exception {
+    void queriesPeersForTheirClientUrls() throws Exception {
         HttpServer peer = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         peer.createContext("/members", exchange -> {
             byte[] body =
@@ -102,7 +102,7 @@ class SrvIT {
                         "_etcd-server._tcp.example.org",
                         List.of("0 0 " + peer.getAddress().getPort() + " localhost")));
                 Dcs dcs = connect(dns, Map.of("srv", "example.org"))) {
-            Connected.eventually("a read", () -> dcs.readAll("/srv", Connected.CALL) != null);
+            EtcdTestSupport.eventually("a read", () -> dcs.readAll("/srv", EtcdTestSupport.CALL) != null);
         } finally {
             peer.stop(0);
         }
@@ -112,7 +112,7 @@ class SrvIT {
     void noRecordsAreUnavailableWithARemedy() throws Exception {
         try (DnsStub dns = new DnsStub(Map.of());
                 Dcs dcs = connect(dns, Map.of("discovery_srv", "example.org"))) {
-            assertThatThrownBy(() -> dcs.readAll("/srv", Connected.CALL))
+            assertThatThrownBy(() -> dcs.readAll("/srv", EtcdTestSupport.CALL))
                     .isInstanceOf(DcsUnavailableException.class)
                     .hasMessageContainingAll("etcd3.discovery_srv", "'example.org'", "_etcd-client._tcp.example.org");
         }
@@ -123,7 +123,7 @@ class SrvIT {
         try (DatagramSocket silent = new DatagramSocket(0, InetAddress.getLoopbackAddress());
                 Dcs dcs = EtcdDcs.open(
                         EtcdSettings.parse("etcd3", Map.of("srv", "example.org")),
-                        Connected.TTL,
+                        EtcdTestSupport.TTL,
                         new SrvLookup("dns://127.0.0.1:" + silent.getLocalPort()))) {
             assertThatThrownBy(() -> dcs.readAll("/srv", Duration.ofMillis(300)))
                     .isInstanceOf(DcsUnavailableException.class)

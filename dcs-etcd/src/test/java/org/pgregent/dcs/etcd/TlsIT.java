@@ -2,7 +2,7 @@ package org.pgregent.dcs.etcd;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.pgregent.dcs.etcd.Connected.CALL;
+import static org.pgregent.dcs.etcd.EtcdTestSupport.CALL;
 
 import io.etcd.jetcd.ByteSequence;
 import java.nio.file.Files;
@@ -28,24 +28,27 @@ import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.TestCertificates.Issued;
 
-/** A server with TLS that asks for client certificates. Its own certificate is valid for 127.0.0.1 only. */
+/**
+ * Tests TLS against an etcd server that requires client certificates. The server certificate is valid only for
+ * 127.0.0.1.
+ */
 @Tag("long")
 class TlsIT {
 
     @TempDir
     static Path folder;
 
-    private static TestCertificates authority;
-    private static TestCertificates stranger;
+    private static TestCertificates ca;
+    private static TestCertificates untrustedCa;
     private static Issued own;
     private static EtcdServer server;
 
     @BeforeAll
     static void start() throws Exception {
-        authority = TestCertificates.in(folder.resolve("ours"));
-        stranger = TestCertificates.in(folder.resolve("theirs"));
-        own = authority.issue("agent", "DNS:agent");
-        server = EtcdServer.start(EtcdServer.Setup.of(1).withTls(authority, true));
+        ca = TestCertificates.in(folder.resolve("ours"));
+        untrustedCa = TestCertificates.in(folder.resolve("theirs"));
+        own = ca.issue("agent", "DNS:agent");
+        server = EtcdServer.start(EtcdServer.Setup.of(1).withTls(ca, true));
     }
 
     @AfterAll
@@ -62,22 +65,23 @@ class TlsIT {
         return section;
     }
 
-    private static Map<String, Object> right() {
-        return section(authority.ca(), own.certificate(), own.key());
+    private static Map<String, Object> validSection() {
+        return section(ca.ca(), own.certificate(), own.key());
     }
 
-    private static void assertRefused(Map<String, Object> section, String... words) throws Exception {
-        try (Dcs dcs = Connected.to(section)) {
-            assertThat(Connected.refusal(dcs)).hasMessageContainingAll(words);
+    private static void assertRefused(Map<String, Object> section, String... fragments) throws Exception {
+        try (Dcs dcs = EtcdTestSupport.connect(section)) {
+            assertThat(EtcdTestSupport.awaitRefusal(dcs)).hasMessageContainingAll(fragments);
         }
     }
 
     @Test
     void servesAClientWithValidTlsFiles() throws Exception {
-        try (Dcs dcs = Connected.to(right())) {
-            assertThat(Connected.put(dcs, "/tls/a", "1", Expect.anything()).written())
+        try (Dcs dcs = EtcdTestSupport.connect(validSection())) {
+            assertThat(EtcdTestSupport.put(dcs, "/tls/a", "1", Expect.anything())
+                            .written())
                     .isTrue();
-            assertThat(dcs.renew(dcs.grant(Connected.TTL, CALL), CALL)).isTrue();
+            assertThat(dcs.renew(dcs.grant(EtcdTestSupport.TTL, CALL), CALL)).isTrue();
         }
     }
 
@@ -85,41 +89,44 @@ class TlsIT {
     void certificateAndKeyMayBeOneFile() throws Exception {
         Path both = folder.resolve("both.pem");
         Files.writeString(both, Files.readString(own.certificate()) + Files.readString(own.key()));
-        Map<String, Object> section = right();
+        Map<String, Object> section = validSection();
         section.put("cert", both.toString());
         section.remove("key");
-        try (Dcs dcs = Connected.to(section)) {
+        try (Dcs dcs = EtcdTestSupport.connect(section)) {
             dcs.readAll("/tls", CALL);
         }
     }
 
     @Test
-    void aServerOfAnotherAuthorityIsRefused() throws Exception {
+    void aServerFromAnUntrustedCaIsRefused() throws Exception {
         assertRefused(
-                section(stranger.ca(), own.certificate(), own.key()),
+                section(untrustedCa.ca(), own.certificate(), own.key()),
                 "etcd3.cacert",
-                stranger.ca().toString(),
+                untrustedCa.ca().toString(),
                 server.hosts().get(0));
-        Map<String, Object> noAuthority = right();
+        Map<String, Object> noAuthority = validSection();
         noAuthority.remove("cacert");
         assertRefused(noAuthority, "etcd3.cacert", "not set");
     }
 
     @Test
-    void aServerOfAnotherNameIsRefused() throws Exception {
-        Map<String, Object> section = right();
+    void aHostNameMismatchIsRefused() throws Exception {
+        Map<String, Object> section = validSection();
         section.put("hosts", List.of("localhost:" + server.clientProxy(0).port()));
         assertRefused(section, "etcd3.hosts", "localhost", "another name");
     }
 
-    /** While DNS is away, the connection goes to the last known address of the server. */
+    /**
+     * During a DNS outage the client connects to the server's last known IP address, but must still verify the
+     * certificate against the configured host name.
+     */
     @Test
     void theCertificateIsCheckedAgainstTheConfiguredNameAndNotTheAddress() throws Exception {
-        Tls tls = EtcdSettings.parse("etcd3", right()).tls();
+        Tls tls = EtcdSettings.parse("etcd3", validSection()).tls();
         Endpoint certified = new Endpoint("127.0.0.1", server.clientProxy(0).port(), true);
         Endpoint other = new Endpoint("localhost", certified.port(), true);
-        read(Connection.open(certified, other, tls, Optional.empty(), Connected.TTL));
-        assertThatThrownBy(() -> read(Connection.open(other, certified, tls, Optional.empty(), Connected.TTL)))
+        read(Connection.open(certified, other, tls, Optional.empty(), EtcdTestSupport.TTL));
+        assertThatThrownBy(() -> read(Connection.open(other, certified, tls, Optional.empty(), EtcdTestSupport.TTL)))
                 .hasRootCauseInstanceOf(CertificateException.class);
     }
 
@@ -136,23 +143,23 @@ class TlsIT {
     }
 
     @Test
-    void theServerRefusesAClientWithoutOrWithAStrangeCertificate() throws Exception {
-        Map<String, Object> without = right();
+    void theServerRefusesAMissingOrUntrustedClientCertificate() throws Exception {
+        Map<String, Object> without = validSection();
         without.remove("cert");
         without.remove("key");
-        assertRefused(without, "etcd3.cert", "not set", "authority it trusts");
-        Issued strange = stranger.issue("agent", "DNS:agent");
+        assertRefused(without, "etcd3.cert", "not set", "CA that the server trusts");
+        Issued strange = untrustedCa.issue("agent", "DNS:agent");
         assertRefused(
-                section(authority.ca(), strange.certificate(), strange.key()),
+                section(ca.ca(), strange.certificate(), strange.key()),
                 "etcd3.cert",
                 strange.certificate().toString());
     }
 
     @Test
     void aKeyOfAnotherCertificateIsRefused() throws Exception {
-        Issued other = authority.issue("other", "DNS:other");
+        Issued other = ca.issue("other", "DNS:other");
         assertThatThrownBy(() -> {
-                    try (Dcs dcs = Connected.to(section(authority.ca(), own.certificate(), other.key()))) {
+                    try (Dcs dcs = EtcdTestSupport.connect(section(ca.ca(), own.certificate(), other.key()))) {
                         dcs.readAll("/tls", CALL);
                     }
                 })
@@ -168,33 +175,36 @@ class TlsIT {
     @Test
     void tlsToAPlainServerIsRefusedWithARemedy() throws Exception {
         try (EtcdServer plain = EtcdServer.start()) {
-            Map<String, Object> section = right();
+            Map<String, Object> section = validSection();
             section.put("hosts", plain.hosts());
             assertRefused(section, "etcd3.hosts", "etcd3.protocol", "http");
         }
     }
 
-    /** The client first has a certificate of an unknown authority. Its files are replaced by a valid one while it runs. */
+    /**
+     * Replaces the certificate files of a running client with a truncated file, then a certificate from an untrusted
+     * CA, then a valid one.
+     */
     @Test
-    void filesWrittenAnewAreReadAnew() throws Exception {
+    void reloadsChangedCertificateFiles() throws Exception {
         Path cert = folder.resolve("rotating.crt");
         Path key = folder.resolve("rotating.key");
         copy(own, cert, key);
         AtomicInteger hints = new AtomicInteger();
-        try (Dcs dcs = Connected.to(section(authority.ca(), cert, key));
+        try (Dcs dcs = EtcdTestSupport.connect(section(ca.ca(), cert, key));
                 Watch watch = dcs.watch(java.util.Set.of("/tls/rotating"), hints::incrementAndGet)) {
-            Connected.eventually("a hint on a write", () -> {
-                Connected.put(dcs, "/tls/rotating", "1", Expect.anything());
+            EtcdTestSupport.eventually("a hint on a write", () -> {
+                EtcdTestSupport.put(dcs, "/tls/rotating", "1", Expect.anything());
                 return hints.get() > 0;
             });
-            // The files are half-written, so the loaded certificate stays in use.
+            // Simulate a half-written certificate file. The client must keep using the certificate that it has loaded.
             Files.writeString(cert, "-----BEGIN CERTIFICATE-----\nhalf");
             for (int i = 0; i < 30; i++) {
                 dcs.readAll("/tls", CALL);
                 Thread.sleep(50);
             }
-            copy(stranger.issue("agent", "DNS:agent"), cert, key);
-            Connected.eventually("the strange certificate is noticed", () -> {
+            copy(untrustedCa.issue("agent", "DNS:agent"), cert, key);
+            EtcdTestSupport.eventually("the strange certificate is noticed", () -> {
                 try {
                     dcs.readAll("/tls", CALL);
                     return false;
@@ -202,8 +212,8 @@ class TlsIT {
                     return refused.getMessage().contains("etcd3.cert");
                 }
             });
-            copy(authority.issue("renewed", "DNS:agent"), cert, key);
-            Connected.eventually("the renewed certificate is used", () -> {
+            copy(ca.issue("renewed", "DNS:agent"), cert, key);
+            EtcdTestSupport.eventually("the renewed certificate is used", () -> {
                 try {
                     dcs.readAll("/tls", CALL);
                     return true;
@@ -212,8 +222,8 @@ class TlsIT {
                 }
             });
             int before = hints.get();
-            Connected.eventually("the watch goes on with the new connection", () -> {
-                Connected.put(dcs, "/tls/rotating", "2", Expect.anything());
+            EtcdTestSupport.eventually("the watch goes on with the new connection", () -> {
+                EtcdTestSupport.put(dcs, "/tls/rotating", "2", Expect.anything());
                 return hints.get() > before;
             });
             assertThat(watch).isNotNull();
@@ -226,13 +236,13 @@ class TlsIT {
     }
 
     @Test
-    void oneServerThatIsRefusedDoesNotHideAnotherThatServes() throws Exception {
+    void usesTheNextServerIfOneFailsVerification() throws Exception {
         try (TcpProxy byName = new TcpProxy(server.clientProxy(0).port())) {
-            Map<String, Object> section = right();
+            Map<String, Object> section = validSection();
             section.put(
                     "hosts",
                     List.of("localhost:" + byName.port(), server.hosts().get(0)));
-            try (Dcs dcs = Connected.to(section)) {
+            try (Dcs dcs = EtcdTestSupport.connect(section)) {
                 dcs.readAll("/tls", CALL);
             }
         }

@@ -30,9 +30,12 @@ class TlsTest {
         return new Tls("etcd3", Optional.empty(), Optional.of(certificate), Optional.of(key));
     }
 
-    /** cfssl and cert-manager write keys that begin with BEGIN RSA PRIVATE KEY and BEGIN EC PRIVATE KEY. */
+    /**
+     * The client must load keys in the traditional PEM formats (BEGIN RSA PRIVATE KEY, BEGIN EC PRIVATE KEY) as well as
+     * PKCS#8, because cfssl and cert-manager write those formats.
+     */
     @Test
-    void takesKeysAsOtherProgramsWriteThem() throws Exception {
+    void loadsTraditionalAndPkcs8Keys() throws Exception {
         Path plain = openssl("plain.pem", "genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048");
         Path rsa = openssl("rsa.pem", "rsa -traditional -in " + plain);
         Path ec = openssl("ec.pem", "ecparam -name prime256v1 -genkey -noout");
@@ -45,7 +48,7 @@ class TlsTest {
     }
 
     @Test
-    void aKeyOfAnotherCertificateIsRefusedByItsName() throws Exception {
+    void aMismatchedKeyIsRefusedWithItsPath() throws Exception {
         TestCertificates authority = TestCertificates.in(folder.resolve("authority"));
         Path key = authority.issue("other").key();
         assertThatThrownBy(

@@ -17,14 +17,14 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
-/** Where the API server is and how to log in: as the pod's service account, or by a kubeconfig file. */
+/** The address of the API server and the credentials, from the pod's service account or from a kubeconfig file. */
 record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
 
     static final Path SERVICE_ACCOUNT = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
 
-    /** Asked for each request, because the kubelet replaces a token file about once an hour. */
+    /** Supplies the bearer token for each request, because the kubelet replaces the token file about hourly. */
     interface Token {
-        /** Empty if there is none. */
+        /** Returns the token, or an empty string if none is configured. */
         String read() throws IOException;
     }
 
@@ -34,9 +34,9 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         Path token = serviceAccount.resolve("token");
         try {
             if (settings.kubeconfig().isEmpty() && !host.isEmpty() && Files.exists(token)) {
-                Path authority = settings.cacert().orElse(serviceAccount.resolve("ca.crt"));
-                TlsFiles files = new TlsFiles(
-                        Optional.of(authority), Optional.empty(), Optional.empty(), Optional.empty(), true);
+                Path caFile = settings.cacert().orElse(serviceAccount.resolve("ca.crt"));
+                TlsFiles files =
+                        new TlsFiles(Optional.of(caFile), Optional.empty(), Optional.empty(), Optional.empty(), true);
                 return new ApiAccess(
                         https(host, environment.getOrDefault("KUBERNETES_SERVICE_PORT", "443")),
                         ReloadingTls.of(files).context(),
@@ -50,7 +50,7 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         } catch (IOException | IllegalArgumentException e) {
             throw new DcsRefusedException(
                     "kubernetes: no access to the API server: " + e.getMessage()
-                            + "; in a pod set automountServiceAccountToken: true, elsewhere name a usable file in KUBECONFIG or kubernetes.kubeconfig",
+                            + "; in a pod set automountServiceAccountToken: true, elsewhere specify a valid file in KUBECONFIG or kubernetes.kubeconfig",
                     e);
         }
     }
@@ -64,7 +64,7 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         try {
             all = new YAMLMapper().readTree(file.toFile());
         } catch (JsonProcessingException quotesTheFileWithItsSecrets) {
-            throw new IOException(file + " is no YAML");
+            throw new IOException(file + " is not valid YAML");
         }
         JsonNode context = named(
                 file,
@@ -76,11 +76,11 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
                 ? context.path("user")
                 : named(file, all, "user", context.path("user").asText());
         if (user.hasNonNull("exec") || user.hasNonNull("auth-provider")) {
-            throw new IOException(
-                    "the user in " + file + " logs in by a plug-in, and only tokens and certificates are supported");
+            throw new IOException("the user in " + file
+                    + " authenticates with a plug-in, but only tokens and certificates are supported");
         }
         String server = cluster.path("server").asText().replaceAll("/+$", "");
-        // The address appears in the log, so it must hold no password.
+        // The server URL is logged, so it must not contain a password.
         if (!server.matches("https?://[^@]+") || URI.create(server).getHost() == null) {
             throw new IOException("the server in " + file + " is not of the form https://host:port");
         }
@@ -117,7 +117,7 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         }
     }
 
-    /** Data within the kubeconfig go to a temporary file, which only this user can read. */
+    /** Returns the path of a PEM file. Data embedded in the kubeconfig is written to a private temporary file. */
     private static Optional<Path> pem(Path file, JsonNode section, String key, List<Path> temporary)
             throws IOException {
         if (section.hasNonNull(key + "-data")) {

@@ -35,22 +35,24 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The only class that knows how requests reach the API server. May be used from any thread. */
 final class ApiClient {
 
     static final ObjectMapper JSON = new ObjectMapper();
 
     private static final Logger LOG = LoggerFactory.getLogger(ApiClient.class);
-    private static final String STORE = "Kubernetes";
+    private static final String DCS_NAME = "Kubernetes";
     private static final long SECOND = TimeUnit.SECONDS.toNanos(1);
 
-    /** An API server that has just started answers 401 or 403 until it has read its accounts and roles. */
-    private static final Set<Integer> PASSING = Set.of(401, 403, 429);
+    /** HTTP statuses to retry. A starting API server returns 401 or 403 until it has loaded accounts and roles. */
+    private static final Set<Integer> TRANSIENT_STATUSES = Set.of(401, 403, 429);
 
-    /** Few, because the token of a pod that was deleted by force stays invalid, and its agent has 2 s to stop PostgreSQL cleanly. */
+    /**
+     * A request is given up after this many HTTP 401 responses. The limit is low because a force-deleted pod's token
+     * stays invalid, and retries would use up the 2 s that such a pod has left to stop PostgreSQL cleanly.
+     */
     private static final int TRIES_WITH_401 = 4;
 
-    /** @param unsure an earlier try got no clear answer and may have had its effect */
+    /** An HTTP response. If {@code unsure}, an earlier attempt may already have applied the write. */
     private record Answer(int status, String body, boolean unsure) {
 
         boolean isOk() {
@@ -70,12 +72,15 @@ final class ApiClient {
     private final ApiAccess access;
     private final KubernetesSettings settings;
     private final String base;
-    private final AtomicInteger turn = new AtomicInteger();
+    private final AtomicInteger serverIndex = new AtomicInteger();
     private volatile List<URI> servers;
     private volatile HttpClient client;
 
-    /** After a timeout, the new client's connections are taken to be sound for a while: another timeout means a slow server. */
-    private volatile DcsDeadline sound = DcsDeadline.in(Duration.ZERO);
+    /**
+     * A request timeout normally replaces the HTTP client to drop dead connections. Until this deadline it does not,
+     * because the client was just replaced and its connections are new.
+     */
+    private volatile DcsDeadline keepClientUntil = DcsDeadline.in(Duration.ZERO);
 
     private volatile boolean bypassing;
     private volatile boolean closed;
@@ -89,7 +94,7 @@ final class ApiClient {
         this.client = newClient();
     }
 
-    /** Not HTTP/2: there all requests share one connection, and the JDK keeps using it when it has gone silent. */
+    /** Avoids HTTP/2, where all requests share one connection that the JDK keeps using even if it is dead. */
     private HttpClient newClient() {
         return HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
@@ -97,7 +102,7 @@ final class ApiClient {
                 .build();
     }
 
-    /** Returns a missing node if the text is no JSON. */
+    /** Parses JSON; returns a missing node if the text is invalid. */
     static JsonNode parse(String text) {
         try {
             return JSON.readTree(text);
@@ -107,27 +112,27 @@ final class ApiClient {
     }
 
     ApiObject get(ObjectName name, DcsDeadline deadline) throws DcsException {
-        long asked = System.nanoTime();
+        long requestedNanos = System.nanoTime();
         Answer answer = send("GET", path(name), "", deadline);
         return answer.status() == 404
-                ? ApiObject.absent(name, asked)
-                : new ApiObject(name, content(answer, name, false), asked);
+                ? ApiObject.absent(name, requestedNanos)
+                : new ApiObject(name, content(answer, name, false), requestedNanos);
     }
 
-    /** Names no resourceVersion, so that the server does not answer with an older state. */
+    /** Lists objects without sending a resourceVersion, so that the server cannot return a stale state. */
     List<ApiObject> list(ObjectName.Resource resource, Map<String, String> labels, DcsDeadline deadline)
             throws DcsException {
-        long asked = System.nanoTime();
+        long requestedNanos = System.nanoTime();
         List<ApiObject> found = new ArrayList<>();
         content(send("GET", path(resource, labels), "", deadline), resource.path(), false)
                 .path("items")
-                .forEach(item -> found.add(ApiObject.of(resource, item, asked)));
+                .forEach(item -> found.add(ApiObject.of(resource, item, requestedNanos)));
         return found;
     }
 
-    /** Empty if the object has changed since it was read; nothing was written then. */
+    /** Creates or patches an object. Returns empty, without writing, if the object has changed since it was read. */
     Optional<ApiObject> write(Edit edit, DcsDeadline deadline) throws DcsException {
-        long asked = System.nanoTime();
+        long requestedNanos = System.nanoTime();
         ObjectName name = edit.before().name();
         boolean exists = edit.before().exists();
         Answer answer = send(
@@ -138,26 +143,30 @@ final class ApiClient {
         if (!answer.unsure() && (answer.status() == 409 || exists && answer.status() == 404)) {
             return Optional.empty();
         }
-        return Optional.of(new ApiObject(name, content(answer, name, answer.unsure() || answer.isOk()), asked));
+        return Optional.of(
+                new ApiObject(name, content(answer, name, answer.unsure() || answer.isOk()), requestedNanos));
     }
 
-    /** One try, for an object that may exist already, or that this account may have no right to create. */
-    void offer(Edit edit, DcsDeadline deadline) throws DcsException {
+    /** Tries once to create an object. Error statuses are ignored: it may exist, or permission may be missing. */
+    void tryCreate(Edit edit, DcsDeadline deadline) throws DcsException {
         ObjectName name = edit.before().name();
-        int status = once("POST", base + name.resource().path(), edit.body().toString(), deadline)
+        int status = sendOnce("POST", base + name.resource().path(), edit.body().toString(), deadline)
                 .status();
-        LOG.debug("creating {}: {}", name, status);
+        LOG.debug("Creating {} returned HTTP status {}", name, status);
     }
 
-    /** {@code bypass_api_service}: asks for the servers behind the Service. The Service stays the last resort. */
+    /**
+     * With {@code bypass_api_service}, looks up the API servers' own addresses, so that requests go to them directly.
+     * The address of the {@code kubernetes} Service is kept as the last fallback.
+     */
     void findServers(DcsDeadline deadline) throws DcsException {
         if (!bypassing) {
             return;
         }
-        Answer answer = once("GET", "/api/v1/namespaces/default/endpoints/kubernetes", "", deadline);
+        Answer answer = sendOnce("GET", "/api/v1/namespaces/default/endpoints/kubernetes", "", deadline);
         if (answer.status() == 403 && servers.size() == 1) {
             LOG.warn(
-                    "kubernetes.bypass_api_service is ignored: {}; allow it to get the Endpoints 'kubernetes' in the namespace 'default'",
+                    "kubernetes.bypass_api_service is ignored: {}; allow the service account to get the Endpoints 'kubernetes' in the namespace 'default'",
                     answer);
             bypassing = false;
         }
@@ -172,14 +181,13 @@ final class ApiClient {
         found.add(access.server());
         if (answer.isOk() && !Set.copyOf(found).equals(Set.copyOf(servers))) {
             servers = List.copyOf(found);
-            turn.set(0);
+            serverIndex.set(0);
         }
     }
 
     /**
-     * Passes on events until the server ends the watch after {@code seconds}. A connection that stays silent for longer fails.
-     *
-     * @param from a resourceVersion; if it is empty, the watch begins with an event for each existing object
+     * Delivers watch events until the server closes the watch after {@code seconds}; fails if it lasts longer. If the
+     * resourceVersion {@code from} is empty, the watch begins with an event for each existing object.
      */
     void watch(
             ObjectName.Resource resource,
@@ -232,7 +240,9 @@ final class ApiClient {
             return json;
         }
         String message = "Kubernetes answered for " + about + ": " + answer
-                + (answer.status() == 403 ? "; give the service account this right, see docs/kubernetes.md" : "");
+                + (answer.status() == 403
+                        ? "; grant this permission to the service account, see docs/kubernetes.md"
+                        : "");
         throw !unsure && Set.of(400, 413, 422).contains(answer.status())
                 ? new DcsRefusedException(message)
                 : failure(message, unsure);
@@ -242,7 +252,7 @@ final class ApiClient {
         return unsure ? new DcsIndeterminateException(message) : new DcsUnavailableException(message);
     }
 
-    private Answer once(String method, String path, String body, DcsDeadline deadline) throws DcsException {
+    private Answer sendOnce(String method, String path, String body, DcsDeadline deadline) throws DcsException {
         try {
             HttpResponse<String> response =
                     exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), deadline.leftNanos());
@@ -252,27 +262,31 @@ final class ApiClient {
         }
     }
 
-    /** Tries again while time is left. A write cannot happen twice, because it names the resourceVersion or creates the object. */
+    /**
+     * Sends a request, with retries until the deadline. A write cannot be applied twice, because it either specifies
+     * the resourceVersion or creates the object.
+     */
     private Answer send(String method, String path, String body, DcsDeadline deadline) throws DcsException {
         if (deadline.isOver()) {
             throw new DcsUnavailableException(
-                    "Kubernetes needed more than " + deadline.timeout().toMillis() + " ms");
+                    "Kubernetes did not answer within " + deadline.timeout().toMillis() + " ms");
         }
         boolean unsure = false;
         int failures = 0;
         int unauthorized = 0;
         for (long pause = SECOND / 20; ; pause = Math.min(2 * pause, SECOND)) {
-            // If this connection has gone silent, half of the time is left for another one.
-            long patience = Math.min(
-                    deadline.leftNanos(), Math.max(SECOND, deadline.timeout().toNanos() / (sound.isOver() ? 2 : 1)));
+            // Leave half of the timeout for a retry on a new connection, unless the connections are already new.
+            long attemptNanos = Math.min(
+                    deadline.leftNanos(),
+                    Math.max(SECOND, deadline.timeout().toNanos() / (keepClientUntil.isOver() ? 2 : 1)));
             try {
                 HttpResponse<String> response =
-                        exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), patience);
+                        exchange(method, path, body, HttpResponse.BodyHandlers.ofString(), attemptNanos);
                 int status = response.statusCode();
                 boolean broken = status >= 500 || settings.retriableHttpCodes().contains(status);
                 unsure |= !body.isEmpty() && (broken || status == 408);
                 if (broken) {
-                    turn.incrementAndGet();
+                    serverIndex.incrementAndGet();
                 }
                 long wait = Math.max(
                         pause,
@@ -282,10 +296,12 @@ final class ApiClient {
                                 .map(text -> Long.parseLong(text) * SECOND)
                                 .orElse(0L));
                 boolean lockedOut = status == 401 && ++unauthorized == TRIES_WITH_401;
-                if (!broken && !PASSING.contains(status) || lockedOut || wait + SECOND / 10 >= deadline.leftNanos()) {
+                if (!broken && !TRANSIENT_STATUSES.contains(status)
+                        || lockedOut
+                        || wait + SECOND / 10 >= deadline.leftNanos()) {
                     return new Answer(status, response.body(), unsure);
                 }
-                deadline.sleep(wait, STORE);
+                deadline.sleep(wait, DCS_NAME);
             } catch (IOException e) {
                 unsure |= !body.isEmpty() && !(e instanceof ConnectException || e instanceof SSLHandshakeException);
                 if (deadline.isOver() || ++failures > servers.size()) {
@@ -301,23 +317,23 @@ final class ApiClient {
         if (closed) {
             throw new ConnectException("this client is closed");
         }
-        int used = turn.get();
+        int used = serverIndex.get();
         List<URI> known = servers;
         CompletableFuture<HttpResponse<T>> sent =
                 client.sendAsync(request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
         try {
             return sent.get(nanos, TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
-            throw DcsDeadline.interrupted(e, STORE);
+            throw DcsDeadline.interrupted(e, DCS_NAME);
         } catch (TimeoutException e) {
-            // The client's idle connections are probably silent too, and only a new client has none.
-            if (turn.compareAndSet(used, used + 1) && sound.isOver()) {
-                sound = DcsDeadline.in(Duration.ofSeconds(15));
+            // Replace the HTTP client: its idle connections are probably dead too, and cannot be dropped otherwise.
+            if (serverIndex.compareAndSet(used, used + 1) && keepClientUntil.isOver()) {
+                keepClientUntil = DcsDeadline.in(Duration.ofSeconds(15));
                 client = newClient();
             }
-            throw new IOException("silent for " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", e);
+            throw new IOException("no response for " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", e);
         } catch (ExecutionException e) {
-            turn.compareAndSet(used, used + 1);
+            serverIndex.compareAndSet(used, used + 1);
             throw e.getCause() instanceof IOException cause ? cause : new IOException(e.getCause());
         } finally {
             sent.cancel(true);
@@ -330,8 +346,8 @@ final class ApiClient {
                 .header("User-Agent", "pgregent");
         String token = access.token().read().strip();
         if (!token.matches("\\p{Graph}*")) {
-            // The JDK would refuse it too, with the token in its message.
-            throw new IOException("the token has characters that no token has");
+            // Reject the token here, because the JDK's error for an invalid header would quote the token.
+            throw new IOException("the bearer token contains invalid characters");
         } else if (!token.isEmpty()) {
             request.header("Authorization", "Bearer " + token);
         }
@@ -342,7 +358,7 @@ final class ApiClient {
         return request.build();
     }
 
-    /** The end and the failure of a watch are told by its response. */
+    /** Parses each line of a watch response as an event. Ignores errors, as the response's future reports them. */
     private record Lines(Consumer<JsonNode> events) implements Flow.Subscriber<String> {
         @Override
         public void onSubscribe(Flow.Subscription subscription) {

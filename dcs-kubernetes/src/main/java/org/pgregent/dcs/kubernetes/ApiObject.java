@@ -5,19 +5,15 @@ import com.fasterxml.jackson.databind.node.MissingNode;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * One state of an object, or its absence.
- *
- * @param askedNanos taken before the request was sent; the state is not older than that
- */
-record ApiObject(ObjectName name, JsonNode json, long askedNanos) {
+/** The state of a Kubernetes object, or its absence, as read by a request sent at {@code requestedNanos}. */
+record ApiObject(ObjectName name, JsonNode json, long requestedNanos) {
 
-    static ApiObject of(ObjectName.Resource resource, JsonNode json, long askedNanos) {
-        return new ApiObject(new ObjectName(resource, json.at("/metadata/name").asText()), json, askedNanos);
+    static ApiObject of(ObjectName.Resource resource, JsonNode json, long requestedNanos) {
+        return new ApiObject(new ObjectName(resource, json.at("/metadata/name").asText()), json, requestedNanos);
     }
 
-    static ApiObject absent(ObjectName name, long askedNanos) {
-        return new ApiObject(name, MissingNode.getInstance(), askedNanos);
+    static ApiObject absent(ObjectName name, long requestedNanos) {
+        return new ApiObject(name, MissingNode.getInstance(), requestedNanos);
     }
 
     boolean exists() {
@@ -32,12 +28,12 @@ record ApiObject(ObjectName name, JsonNode json, long askedNanos) {
         return json.at("/metadata/uid").asText();
     }
 
-    /** A copy. */
+    /** Returns a mutable copy of the annotations. */
     Map<String, String> annotations() {
         return texts("annotations");
     }
 
-    /** A copy. */
+    /** Returns a mutable copy of the labels. */
     Map<String, String> labels() {
         return texts("labels");
     }

@@ -4,18 +4,14 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.Map;
 
-/**
- * The next state of an object, while it is being put together.
- *
- * @param fields those beside {@code metadata} that change
- */
+/** A pending change to a Kubernetes object; {@code fields} holds the changes outside of {@code metadata}. */
 record Edit(ApiObject before, Map<String, String> annotations, Map<String, String> labels, ObjectNode fields) {
 
     static Edit of(ApiObject before) {
         return new Edit(before, before.annotations(), before.labels(), ApiClient.JSON.createObjectNode());
     }
 
-    /** A new object, or a merge patch that the server accepts only if the object has not changed. */
+    /** Returns the request body: a new object, or a merge patch that is conditional on the resourceVersion. */
     JsonNode body() {
         ObjectNode body = fields.deepCopy();
         ObjectNode metadata =

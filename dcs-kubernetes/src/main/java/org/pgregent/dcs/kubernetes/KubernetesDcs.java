@@ -18,7 +18,7 @@ import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Keys, versions and leases in the annotations of objects. The {@link Layout} says in which. */
+/** Implements the DCS (keys, versions, leases) on annotations of Kubernetes objects, as mapped by a {@link Layout}. */
 final class KubernetesDcs implements Dcs {
 
     /** The server's limit for all annotations of an object together. */
@@ -28,7 +28,7 @@ final class KubernetesDcs implements Dcs {
     private final Layout layout;
     private final OwnPod pod;
     private final Duration ttl;
-    private final Expiry expiry = new Expiry();
+    private final LeaseExpiryTracker expiry = new LeaseExpiryTracker();
     private final ObjectStore objects;
     private final Leases leases;
     private final Set<ObjectWatch> watches = ConcurrentHashMap.newKeySet();
@@ -46,10 +46,10 @@ final class KubernetesDcs implements Dcs {
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         long began = System.nanoTime();
         List<ApiObject> found = objects.list(prefix, DcsDeadline.in(timeout));
-        found.forEach(expiry::noteDeaths);
+        found.forEach(expiry::recordDeadContainers);
         SortedMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
         for (ApiObject object : found) {
-            for (Place place : layout.places(prefix, object)) {
+            for (KeyMapping place : layout.mappings(prefix, object)) {
                 leases.entry(object, place).ifPresent(entry -> entries.put(place.key(), entry));
             }
         }
@@ -61,31 +61,32 @@ final class KubernetesDcs implements Dcs {
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
         if (value.length > ANNOTATION_BYTES) {
-            throw new DcsRefusedException(key + " has " + value.length + " bytes, and Kubernetes keeps at most "
-                    + ANNOTATION_BYTES + "; shorten it");
+            throw new DcsRefusedException(key + " has " + value.length
+                    + " bytes, but Kubernetes annotations hold at most " + ANNOTATION_BYTES + "; shorten it");
         }
-        Place place = layout.place(key);
-        layout.offered(place, value);
+        KeyMapping place = layout.mapping(key);
+        layout.beforeWrite(place, value);
         DcsDeadline deadline = DcsDeadline.in(timeout);
         if (lease.isEmpty()) {
             return write(place, value, expect, Optional.empty(), deadline);
         }
         return leases.oneAtATime(deadline, () -> {
             if (!place.object().equals(pod.name())) {
-                // An agent that the others cannot see must not take a lock.
-                pod.confirm(objects.get(pod.name(), deadline), layout.labels(layout.folderOf(key)));
+                // Check the pod's labels first: an agent that other members cannot see must not take the leader key.
+                pod.confirm(objects.get(pod.name(), deadline), layout.labels(layout.prefixOf(key)));
             }
-            Optional<OwnLease> own = leases.living(lease.get().id());
+            Optional<OwnLease> own = leases.activeLease(lease.get().id());
             return own.isEmpty() ? new WriteResult.LeaseGone() : write(place, value, expect, own, deadline);
         });
     }
 
-    private WriteResult write(Place place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline)
+    private WriteResult write(
+            KeyMapping place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline)
             throws DcsException {
         Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
         ObjectStore.Outcome outcome = objects.update(place, deadline, edit -> {
             if (!isAsExpected(edit.before(), place, expect)
-                    || expect instanceof Expect.At && isOfANamesake(edit.before(), place)) {
+                    || expect instanceof Expect.At && isHeldByAnotherPod(edit.before(), place)) {
                 return false;
             }
             objects.set(edit, place, value, stamp);
@@ -95,7 +96,7 @@ final class KubernetesDcs implements Dcs {
         if (outcome.after().isEmpty()) {
             return new WriteResult.Conflict(version(outcome.before(), place));
         }
-        leases.moved(place, lease, value);
+        leases.recordAttachment(place, lease, value);
         return new WriteResult.Written(StoredKey.in(outcome.after().get(), place)
                 .map(StoredKey::version)
                 .orElse(new Version(stamp.version())));
@@ -103,29 +104,29 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        Place place = layout.place(key);
+        KeyMapping place = layout.mapping(key);
         ObjectStore.Outcome outcome =
                 objects.deleteIf(place, DcsDeadline.in(timeout), object -> isAsExpected(object, place, expect));
         Optional<Version> last = version(outcome.before(), place);
         if (outcome.after().isEmpty() && !isAsExpected(outcome.before(), place, expect)) {
             return new WriteResult.Conflict(last);
         }
-        leases.moved(place, Optional.empty(), new byte[0]);
+        leases.recordAttachment(place, Optional.empty(), new byte[0]);
         return new WriteResult.Written(last.orElse(new Version("absent")));
     }
 
-    private boolean isOfANamesake(ApiObject object, Place place) {
+    private boolean isHeldByAnotherPod(ApiObject object, KeyMapping place) {
         return StoredKey.in(object, place)
                 .flatMap(StoredKey::term)
                 .filter(term -> !pod.origin().mayTakeOver(term.origin()))
                 .isPresent();
     }
 
-    private Optional<Version> version(ApiObject object, Place place) {
+    private Optional<Version> version(ApiObject object, KeyMapping place) {
         return leases.entry(object, place).map(DcsSnapshot.Entry::version);
     }
 
-    private boolean isAsExpected(ApiObject object, Place place, Expect expect) {
+    private boolean isAsExpected(ApiObject object, KeyMapping place, Expect expect) {
         Optional<DcsSnapshot.Entry> entry = leases.entry(object, place);
         if (expect instanceof Expect.At at) {
             return entry.map(DcsSnapshot.Entry::version).equals(Optional.of(at.version()));
@@ -157,9 +158,9 @@ final class KubernetesDcs implements Dcs {
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
         List<ObjectWatch> made = keys.stream()
-                .map(layout::folderOf)
+                .map(layout::prefixOf)
                 .distinct()
-                .map(folder -> new ObjectWatch(api, layout, expiry, folder, keys, hint))
+                .map(prefix -> new ObjectWatch(api, layout, expiry, prefix, keys, hint))
                 .toList();
         watches.addAll(made);
         made.forEach(watch -> watch.start(ttl));

@@ -8,7 +8,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 
-/** The objects of a Kubernetes API server, laid out as Patroni does it. */
+/** The DCS plug-in for Kubernetes. It uses the same objects and annotations as Patroni. */
 public final class KubernetesProvider implements DcsProvider {
 
     @Override
@@ -38,7 +38,7 @@ public final class KubernetesProvider implements DcsProvider {
                 new ApiClient(access, settings), new PatroniLayout(settings, pod, config.ttl()), pod, config.ttl());
     }
 
-    /** Checks the section only, because a file for pods is usually checked outside of them. */
+    /** Does not test API access, because a pod's configuration is usually validated outside the pod. */
     @Override
     public void check(DcsConfig config) throws DcsException {
         KubernetesSettings.parse(config.settings());

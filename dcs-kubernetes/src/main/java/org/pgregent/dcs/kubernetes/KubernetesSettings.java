@@ -1,7 +1,6 @@
 package org.pgregent.dcs.kubernetes;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,14 +11,9 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.SettingsReader;
 
-/**
- * The section {@code kubernetes} of the configuration. Unknown keys are ignored; the agent warns of them.
- *
- * @param ports as they stand in the leader's Endpoints
- */
 record KubernetesSettings(
         String namespace,
         Labels labels,
@@ -32,7 +26,10 @@ record KubernetesSettings(
         boolean bypassApiService,
         Set<Integer> retriableHttpCodes) {
 
-    /** {@code scope}, {@code role} and {@code temporaryRole} are names of labels; the last three are values of the role label. */
+    /**
+     * The label settings. {@code scope}, {@code role} and {@code temporaryRole} are label names; {@code leader},
+     * {@code follower} and {@code standbyLeader} are the values that the role label can have.
+     */
     record Labels(
             Map<String, String> all,
             Map<String, String> bootstrap,
@@ -59,15 +56,11 @@ record KubernetesSettings(
             "use at most 63 letters, digits, '-', '_' or '.', with a letter or digit at both ends";
 
     static KubernetesSettings parse(Map<String, Object> section) throws DcsRefusedException {
-        Parser parser = new Parser(section, new ArrayList<>());
-        KubernetesSettings settings = parser.parse();
-        if (!parser.problems().isEmpty()) {
-            throw new DcsRefusedException(String.join("\n", parser.problems()));
-        }
-        return settings;
+        SettingsReader in = new SettingsReader("kubernetes", section, DEFAULTS);
+        return in.check(new Parser(in).parse());
     }
 
-    private record Parser(Map<String, Object> section, List<String> problems) {
+    private record Parser(SettingsReader in) {
 
         KubernetesSettings parse() {
             Labels labels = new Labels(
@@ -75,36 +68,37 @@ record KubernetesSettings(
                     labels("bootstrap_labels"),
                     word("scope_label", LABEL_NAME),
                     word("role_label", LABEL_NAME),
-                    text("tmp_role_label").map(given -> word("tmp_role_label", LABEL_NAME)),
+                    in.text("tmp_role_label").map(given -> word("tmp_role_label", LABEL_NAME)),
                     word("leader_label_value", WORD),
                     word("follower_label_value", WORD),
                     word("standby_leader_label_value", WORD));
-            boolean useEndpoints = flag("use_endpoints");
-            Optional<String> podIp = text("pod_ip").filter(ip -> useEndpoints);
+            boolean useEndpoints = in.flag("use_endpoints");
+            Optional<String> podIp = in.text("pod_ip").filter(ip -> useEndpoints);
             podIp.ifPresent(ip -> fits(
                     "pod_ip",
                     ip,
                     "(?!127\\.|::1$)([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)",
-                    "write the pod's IP address; Endpoints take no name and no loopback address"));
+                    "write the pod's IP address; Endpoints accept neither host names nor loopback addresses"));
             return new KubernetesSettings(
                     word("namespace", WORD),
                     labels,
                     useEndpoints,
                     podIp,
                     ports(),
-                    path("kubeconfig"),
-                    text("context"),
-                    path("cacert"),
-                    flag("bypass_api_service"),
+                    in.path("kubeconfig"),
+                    in.text("context"),
+                    in.path("cacert"),
+                    in.flag("bypass_api_service"),
                     codes());
         }
 
         private Map<String, String> labels(String key) {
             Map<String, String> labels = new TreeMap<>();
-            if (section.getOrDefault(key, Map.of()) instanceof Map<?, ?> map) {
+            Object given = in.value(key).orElse(Map.of());
+            if (given instanceof Map<?, ?> map) {
                 map.forEach((name, value) -> labels.put(String.valueOf(name), Objects.toString(value, "")));
             } else {
-                problem(key, section.get(key), "write a map such as {application: patroni}");
+                problem(key, given, "write a map such as {application: patroni}");
             }
             labels.forEach(
                     (name, value) -> fits(key, name + "=" + value, LABEL_NAME + "=(" + WORD + ")?", WORD_REMEDY));
@@ -113,7 +107,7 @@ record KubernetesSettings(
 
         private List<Map<String, Object>> ports() {
             List<Map<String, Object>> ports = new ArrayList<>();
-            Object given = section.getOrDefault("ports", List.of(Map.of()));
+            Object given = in.value("ports").orElse(List.of(Map.of()));
             for (Object each : given instanceof List<?> list && !list.isEmpty() ? list : List.of(given)) {
                 JsonNode port = ApiClient.JSON.valueToTree(each);
                 int number = port.has("port") ? port.path("port").asInt() : 5432;
@@ -131,46 +125,23 @@ record KubernetesSettings(
             return ports;
         }
 
-        /** A number, a list, or a text with commas. */
         private Set<Integer> codes() {
             String key = "retriable_http_codes";
-            return Stream.of(text(key).orElse("").split("[\\[\\], ]+"))
+            return Stream.of(in.value(key).orElse("").toString().strip().split("[\\[\\], ]+"))
                     .filter(code -> !code.isEmpty()
                             && fits(
                                     key,
                                     code,
                                     "(?!404|409)[45][0-9][0-9]",
-                                    "write codes from 400 to 599, but not 404 or 409, which are answers"))
+                                    "write codes from 400 to 599, but not 404 or 409, which are regular responses"))
                     .map(Integer::valueOf)
                     .collect(Collectors.toSet());
         }
 
-        private boolean flag(String key) {
-            String text = text(key).orElseThrow();
-            return fits(key, text, "(?i)true|yes|on|1|false|no|off|0", "write true or false")
-                    && text.matches("(?i)true|yes|on|1");
-        }
-
         private String word(String key, String pattern) {
-            String text = text(key).orElseThrow();
+            String text = in.text(key).orElseThrow();
             fits(key, text, pattern, WORD_REMEDY);
             return text;
-        }
-
-        private Optional<Path> path(String key) {
-            try {
-                return text(key).map(Path::of);
-            } catch (InvalidPathException e) {
-                problem(key, e.getInput(), "name a file");
-                return Optional.empty();
-            }
-        }
-
-        private Optional<String> text(String key) {
-            return Stream.of(section, DEFAULTS)
-                    .map(values -> Objects.toString(values.get(key), "").strip())
-                    .filter(text -> !text.isEmpty())
-                    .findFirst();
         }
 
         private boolean fits(String key, String text, String pattern, String remedy) {
@@ -181,8 +152,8 @@ record KubernetesSettings(
             return fits;
         }
 
-        private void problem(String key, @Nullable Object value, String remedy) {
-            problems.add("kubernetes." + key + " has '" + value + "'; " + remedy);
+        private void problem(String key, Object value, String remedy) {
+            in.problem(key, "has '" + value + "'", remedy);
         }
     }
 }

@@ -4,41 +4,38 @@ import java.util.List;
 import java.util.Map;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** Maps keys to objects. A folder is the path of one cluster, such as {@code /service/main}. */
+/** Maps DCS keys to Kubernetes objects. A prefix is the key path of one cluster, such as {@code /service/main}. */
 interface Layout {
 
-    /** Of the objects that are no pods. */
+    /** Returns the resource type (Endpoints or ConfigMaps) that holds the keys that are not stored in pods. */
     ObjectName.Resource resource();
 
-    String folderOf(String key);
+    String prefixOf(String key);
 
-    /** All objects of the folder have them. */
-    Map<String, String> labels(String folder);
+    Map<String, String> labels(String prefix);
 
-    /** The labels by which they are found. */
-    default Map<String, String> selector(String folder, ObjectName.Resource resource) {
-        return labels(folder);
+    default Map<String, String> selector(String prefix, ObjectName.Resource resource) {
+        return labels(prefix);
     }
 
-    /** @throws DcsRefusedException if the layout has no such key */
-    Place place(String key) throws DcsRefusedException;
+    KeyMapping mapping(String key) throws DcsRefusedException;
 
-    /** The keys of the folder that may be in this object. */
-    List<Place> places(String folder, ApiObject object);
+    /** Returns the mappings of the cluster's keys that this object can hold. */
+    List<KeyMapping> mappings(String prefix, ApiObject object);
 
-    /** Hears of each state that a read or a write returns, unless a later one is known. */
-    default void seen(ApiObject object) {}
+    /** Called with each object state that a read or write returns, unless a newer state is already known. */
+    default void onObjectState(ApiObject object) {}
 
-    /** Hears of each value that this process wants to write, also if that fails. */
-    default void offered(Place place, byte[] value) {}
+    /** Called before this process tries to write a value, whether or not the write then succeeds. */
+    default void beforeWrite(KeyMapping place, byte[] value) {}
 
-    /** Adds what the object needs apart from its keys. */
-    default void complete(String folder, Edit edit) throws DcsRefusedException {
-        edit.labels().putAll(labels(folder));
+    /** Adds the labels and other metadata that the object needs in addition to its keys. */
+    default void complete(String prefix, Edit edit) throws DcsRefusedException {
+        edit.labels().putAll(labels(prefix));
     }
 
-    /** Objects without keys that are created if the account may. */
-    default List<Edit> companions(String folder) {
+    /** Returns auxiliary objects that hold no keys. They are created if the service account has the permission. */
+    default List<Edit> auxiliaryObjects(String prefix) {
         return List.of();
     }
 }

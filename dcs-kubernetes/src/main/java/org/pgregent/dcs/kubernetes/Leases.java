@@ -16,7 +16,7 @@ import org.pgregent.dcs.spi.Lease;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Grants, renews and ends this process's leases, and tells which stored keys still count. */
+/** Grants, renews and revokes this process's leases, and decides which stored keys have expired. */
 final class Leases {
 
     private static final Logger LOG = LoggerFactory.getLogger(Leases.class);
@@ -27,25 +27,28 @@ final class Leases {
 
     private final ObjectStore objects;
     private final OwnPod pod;
-    private final Expiry expiry;
+    private final LeaseExpiryTracker expiry;
     private final String process = Stamp.random() + "-";
     private final AtomicLong count = new AtomicLong();
     private final Map<String, OwnLease> own = new ConcurrentHashMap<>();
     private final ReentrantLock lock = new ReentrantLock();
 
-    /** Own keys that a renewal found deleted, and when. No renewal counts until a read has shown that to the caller. */
+    /**
+     * The keys that a renewal of our lease found deleted, each with the time when it noticed. {@link #renew} throws
+     * until the caller has read the DCS again after that time, so that the caller cannot overlook the lost key.
+     */
     private final Map<String, Long> unseenLosses = new ConcurrentHashMap<>();
 
-    /** The last term of each key that was reported as absent. Later trouble does not bring it back. */
+    /** The last renewal of each key that was reported as expired, so that a grace period cannot revive the key. */
     private final Map<String, Stamp.Term> gone = new ConcurrentHashMap<>();
 
-    Leases(ObjectStore objects, OwnPod pod, Expiry expiry) {
+    Leases(ObjectStore objects, OwnPod pod, LeaseExpiryTracker expiry) {
         this.objects = objects;
         this.pod = pod;
         this.expiry = expiry;
     }
 
-    /** A key must not join a lease during a renewal, which would leave it out. */
+    /** Runs the call under a lock, so that no key is attached to a lease while that lease is being renewed. */
     <T> T oneAtATime(DcsDeadline deadline, Call<T> call) throws DcsException {
         try {
             if (!lock.tryLock(deadline.leftNanos(), TimeUnit.NANOSECONDS)) {
@@ -61,30 +64,31 @@ final class Leases {
         }
     }
 
-    Optional<OwnLease> living(String id) {
-        return Optional.ofNullable(own.get(id)).filter(lease -> !lease.isOver());
+    Optional<OwnLease> activeLease(String id) {
+        return Optional.ofNullable(own.get(id)).filter(lease -> !lease.isExpired());
     }
 
-    /** The key as callers see it: absent if its lease is over. */
-    Optional<DcsSnapshot.Entry> entry(ApiObject object, Place place) {
+    /** Returns the DCS entry for a key, or empty if the key is missing or its lease has expired. */
+    Optional<DcsSnapshot.Entry> entry(ApiObject object, KeyMapping place) {
         return StoredKey.in(object, place).flatMap(key -> {
-            Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.askedNanos()));
-            return key.term().isEmpty() || lease.isPresent() || isSpared(key)
+            Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.requestedNanos()));
+            return key.term().isEmpty() || lease.isPresent() || isInGracePeriod(key)
                     ? Optional.of(key.on(lease))
                     : Optional.empty();
         });
     }
 
     /**
-     * If this process could not reach the server or write to its pod, the others probably could not either. Their keys in pods stay for one
-     * more ttl then, without a lease, so that a primary does not drop its healthy standbys.
+     * Returns whether another member's expired key is still reported as present. That is so for one ttl after this
+     * process failed to reach the API server or to write to its pod: the other member probably could not renew for the
+     * same reason, and a primary must not drop healthy standbys because of that.
      */
-    private boolean isSpared(StoredKey key) {
+    private boolean isInGracePeriod(StoredKey key) {
         Stamp.Term term = key.term().orElseThrow();
-        if (!key.place().isInPod() || expiry.isDead(term) || !objects.hadTroubleWithin(term.ttl())) {
-            gone.put(key.place().key(), term);
+        if (!key.mapping().isInPod() || expiry.isDead(term) || !objects.hasFailedWithin(term.ttl())) {
+            gone.put(key.mapping().key(), term);
         }
-        return !term.equals(gone.get(key.place().key()));
+        return !term.equals(gone.get(key.mapping().key()));
     }
 
     void wasRead(long beganNanos) {
@@ -93,26 +97,26 @@ final class Leases {
 
     private Optional<String> leaseOf(StoredKey key, Stamp.Term term, long askedNanos) {
         for (OwnLease lease : own.values()) {
-            if (!lease.isOver() && lease.wasTouched(key)) {
+            if (!lease.isExpired() && lease.wasEditedExternally(key)) {
                 return Optional.of(lease.lease().id());
             }
         }
         String id = term.lease();
         if (id.startsWith(process)) {
-            Optional<OwnLease> lease = living(id);
+            Optional<OwnLease> lease = activeLease(id);
             if (lease.isEmpty() || lease.get().covers(key)) {
                 return lease.map(mine -> term.lease());
             }
             id += "-not-renewed";
         }
-        return expiry.isOver(key.place().key(), term, askedNanos) ? Optional.empty() : Optional.of(id);
+        return expiry.isExpired(key.mapping().key(), term, askedNanos) ? Optional.empty() : Optional.of(id);
     }
 
-    /** In whole seconds, because Patroni reads the ttl as an integer. */
+    /** Grants a lease. The ttl is rounded up to whole seconds, because Patroni parses it as an integer. */
     Lease grant(Duration ttl, DcsDeadline deadline) throws DcsException {
         long began = System.nanoTime();
         pod.confirm(objects.get(pod.name(), deadline), Map.of());
-        own.values().removeIf(OwnLease::isOver);
+        own.values().removeIf(OwnLease::isExpired);
         Lease lease = new Lease(
                 process + count.incrementAndGet(),
                 Duration.ofSeconds(ttl.minusNanos(1).toSeconds() + 1),
@@ -123,9 +127,9 @@ final class Leases {
 
     boolean renew(Lease asked, DcsDeadline deadline) throws DcsException {
         long began = System.nanoTime();
-        OwnLease lease = living(asked.id()).orElse(null);
+        OwnLease lease = activeLease(asked.id()).orElse(null);
         if (lease == null) {
-            // In an outage this fails, as with every store: the caller hears of the loss when it can get a new lease.
+            // The lease has expired. Read the pod first, to throw instead if the API server is unreachable.
             objects.get(pod.name(), deadline);
             return false;
         }
@@ -140,7 +144,7 @@ final class Leases {
             confirmed |= outcome.after().isPresent();
             if (outcome.after().isEmpty() && held.sure() && !held.place().isInPod()) {
                 if (StoredKey.in(outcome.before(), held.place()).isPresent()) {
-                    // Another process has the key, so it has judged this lease to be over.
+                    // Another process has taken over the key because it saw our lease as expired, so give the lease up.
                     lease.end();
                     return false;
                 }
@@ -148,7 +152,8 @@ final class Leases {
             }
         }
         if (!unseenLosses.isEmpty()) {
-            throw new DcsUnavailableException(String.join(", ", unseenLosses.keySet()) + " was deleted");
+            throw new DcsUnavailableException(
+                    String.join(", ", unseenLosses.keySet()) + " was deleted while attached to this agent's lease");
         }
         if (!confirmed) {
             pod.confirm(objects.get(pod.name(), deadline), Map.of());
@@ -157,14 +162,20 @@ final class Leases {
         return true;
     }
 
-    /** A broken admission webhook for pods must not cost the lock. */
+    /**
+     * Renews a member key and only logs a failure, because a broken admission webhook for pods must not make the node
+     * lose the leader key.
+     */
     private void writeAgainIfPossible(OwnLease lease, OwnLease.Held held, DcsDeadline deadline) {
         try {
             writeAgain(lease, held, DcsDeadline.in(Duration.ofNanos(deadline.leftNanos() / 4)));
         } catch (DcsException e) {
-            // The next read shows it off the lease, so the caller writes it again, with more time.
+            // Detach the member key from the lease. The caller sees that in its next read and writes the key again.
             lease.forget(held.place());
-            LOG.warn("{} could not be renewed: {}", held.place().key(), e.getMessage());
+            LOG.warn(
+                    "Could not renew the member key {}; it will be written again: {}",
+                    held.place().key(),
+                    e.getMessage());
         }
     }
 
@@ -172,7 +183,7 @@ final class Leases {
             throws DcsException {
         ObjectStore.Change renewal = edit -> {
             Optional<StoredKey> key = StoredKey.in(edit.before(), held.place())
-                    .filter(now -> now.isOn(lease.lease()) || lease.wasTouched(now));
+                    .filter(now -> now.isOn(lease.lease()) || lease.wasEditedExternally(now));
             if (key.isPresent()) {
                 objects.set(
                         edit,
@@ -190,7 +201,7 @@ final class Leases {
                     || Thread.currentThread().isInterrupted()) {
                 throw unknown;
             }
-            // An earlier try may have arrived and caused a conflict. To renew twice does no harm.
+            // The outcome of the renewal is unknown, so repeat it; renewing a key twice is harmless.
             outcome = objects.update(held.place(), deadline, renewal);
         }
         if (outcome.after().isEmpty()) {
@@ -199,8 +210,8 @@ final class Leases {
         return outcome;
     }
 
-    /** After this process has written or deleted the key. */
-    void moved(Place place, Optional<OwnLease> to, byte[] value) {
+    /** Records which lease the key is attached to, if any, after this process has written or deleted it. */
+    void recordAttachment(KeyMapping place, Optional<OwnLease> to, byte[] value) {
         to.ifPresent(lease -> lease.holds(place, value));
         own.values().stream().filter(lease -> !to.equals(Optional.of(lease))).forEach(lease -> lease.forget(place));
     }

@@ -2,7 +2,6 @@ package org.pgregent.dcs.kubernetes;
 
 import java.util.Locale;
 
-/** Names an object within the namespace. */
 record ObjectName(Resource resource, String name) {
 
     enum Resource {
@@ -16,7 +15,6 @@ record ObjectName(Resource resource, String name) {
         }
     }
 
-    /** As in the API's paths and for kubectl. */
     @Override
     public String toString() {
         return resource.path() + "/" + name;

@@ -12,26 +12,25 @@ import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** Reads objects, and changes them by compare-and-set. */
 final class ObjectStore {
 
-    /** Decides on one state of an object. It is asked again if that state turns out to be old. */
+    /** Computes an update from an object's state. After a write conflict, it is called again with the new state. */
     interface Change {
-        /** Returns false if nothing is to be written. */
+        /** Applies the change to {@code edit}. Returns false if the object need not be written. */
         boolean apply(Edit edit) throws DcsException;
     }
 
-    /** @param after empty if the change wanted no write */
+    /** The object before and after an update; {@code after} is empty if nothing had to be written. */
     record Outcome(ApiObject before, Optional<ApiObject> after) {}
 
     private final ApiClient api;
     private final Layout layout;
     private final OwnPod pod;
 
-    /** Saves the read before a write. */
+    /** The last known state of each object, which avoids a read before each write. */
     private final Map<ObjectName, ApiObject> last = new HashMap<>();
 
-    private volatile Optional<Long> troubleNanos = Optional.empty();
+    private volatile Optional<Long> lastFailureNanos = Optional.empty();
 
     ObjectStore(ApiClient api, Layout layout, OwnPod pod) {
         this.api = api;
@@ -39,14 +38,14 @@ final class ObjectStore {
         this.pod = pod;
     }
 
-    List<ApiObject> list(String folder, DcsDeadline deadline) throws DcsException {
+    List<ApiObject> list(String prefix, DcsDeadline deadline) throws DcsException {
         List<ApiObject> found = new ArrayList<>();
         try {
             for (ObjectName.Resource resource : List.of(layout.resource(), ObjectName.Resource.PODS)) {
-                found.addAll(api.list(resource, layout.selector(folder, resource), deadline));
+                found.addAll(api.list(resource, layout.selector(prefix, resource), deadline));
             }
         } catch (DcsException e) {
-            troubleNanos = Optional.of(System.nanoTime());
+            lastFailureNanos = Optional.of(System.nanoTime());
             throw e;
         }
         found.forEach(this::remember);
@@ -57,12 +56,12 @@ final class ObjectStore {
         return remember(api.get(name, deadline));
     }
 
-    Outcome update(Place place, DcsDeadline deadline, Change change) throws DcsException {
+    Outcome update(KeyMapping place, DcsDeadline deadline, Change change) throws DcsException {
         Optional<ApiObject> guess = remembered(place.object());
         while (true) {
             Edit edit = Edit.of(guess.isPresent() ? guess.get() : get(place.object(), deadline));
             if (change.apply(edit)) {
-                layout.complete(layout.folderOf(place.key()), edit);
+                layout.complete(layout.prefixOf(place.key()), edit);
                 Optional<ApiObject> after = write(edit, deadline);
                 if (after.isPresent()) {
                     return new Outcome(edit.before(), after);
@@ -75,9 +74,9 @@ final class ObjectStore {
         }
     }
 
-    /** Whether a read, or a write to this pod, has failed within that time. */
-    boolean hadTroubleWithin(Duration time) {
-        return troubleNanos
+    /** Whether listing objects, or writing to this agent's pod, has failed within the given time. */
+    boolean hasFailedWithin(Duration time) {
+        return lastFailureNanos
                 .filter(at -> System.nanoTime() - at < time.toNanos())
                 .isPresent();
     }
@@ -87,31 +86,35 @@ final class ObjectStore {
             return api.write(edit, deadline).map(this::remember);
         } catch (DcsException e) {
             if (edit.before().name().equals(pod.name())) {
-                troubleNanos = Optional.of(System.nanoTime());
+                lastFailureNanos = Optional.of(System.nanoTime());
                 if (e instanceof DcsRefusedException) {
-                    // An admission webhook says no. The caller tries again at once, which must not flood the server.
+                    // An admission webhook rejected the pod update. Sleep, or the caller would retry in a tight loop.
                     deadline.sleep(TimeUnit.MILLISECONDS.toNanos(500), "Kubernetes");
-                    throw pod.complaint(e.getMessage() + "; this node is not promoted until it can write to its pod");
+                    throw pod.logAndCreateException(
+                            e.getMessage() + "; this node is not promoted until it can write to its pod");
                 }
             }
             throw e;
         }
     }
 
-    /** Without its labels an object is absent for reads, and every write that expects so would fail. */
-    private void restoreLabels(ApiObject object, Place place, DcsDeadline deadline) throws DcsException {
+    /**
+     * Restores the cluster's labels on an object that has lost them. Reads select by label, so the object's keys would
+     * appear to be absent, while every attempt to create them would fail with a conflict.
+     */
+    private void restoreLabels(ApiObject object, KeyMapping place, DcsDeadline deadline) throws DcsException {
         if (object.exists() && !place.isInPod()) {
             Edit edit = Edit.of(object);
-            layout.complete(layout.folderOf(place.key()), edit);
+            layout.complete(layout.prefixOf(place.key()), edit);
             if (!edit.labels().equals(object.labels())) {
                 write(edit, deadline);
             }
         }
     }
 
-    void set(Edit edit, Place place, byte[] value, Stamp stamp) throws DcsException {
+    void set(Edit edit, KeyMapping place, byte[] value, Stamp stamp) throws DcsException {
         if (place.object().equals(pod.name())) {
-            pod.confirm(edit.before(), layout.labels(layout.folderOf(place.key())));
+            pod.confirm(edit.before(), layout.labels(layout.prefixOf(place.key())));
         }
         place.write(edit, value, stamp.term().map(Stamp.Term::ttl));
         if (place.read(edit.annotations()).isPresent()) {
@@ -121,7 +124,7 @@ final class ObjectStore {
         }
     }
 
-    Outcome deleteIf(Place place, DcsDeadline deadline, Predicate<ApiObject> condition) throws DcsException {
+    Outcome deleteIf(KeyMapping place, DcsDeadline deadline, Predicate<ApiObject> condition) throws DcsException {
         return update(place, deadline, edit -> {
             place.delete(edit);
             edit.annotations().remove(place.stampName());
@@ -137,9 +140,9 @@ final class ObjectStore {
         ApiObject known = last.get(object.name());
         boolean otherPod = object.name().resource() == ObjectName.Resource.PODS
                 && !object.name().equals(pod.name());
-        if (!otherPod && (known == null || object.askedNanos() - known.askedNanos() > 0)) {
+        if (!otherPod && (known == null || object.requestedNanos() - known.requestedNanos() > 0)) {
             last.put(object.name(), object);
-            layout.seen(object);
+            layout.onObjectState(object);
         }
         return object;
     }

@@ -21,22 +21,22 @@ import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Watches the objects and pods of one folder. Hints when a key changes, its lease runs out, or a container dies; not at a renewal. */
+/** Notifies the listener when a key changes or expires or an agent's container crashes, but not on renewals. */
 final class ObjectWatch implements Watch {
 
     private static final Logger LOG = LoggerFactory.getLogger(ObjectWatch.class);
-    private static final Duration CALL = Duration.ofSeconds(5);
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     private final ApiClient api;
     private final Layout layout;
-    private final Expiry expiry;
-    private final String folder;
+    private final LeaseExpiryTracker expiry;
+    private final String prefix;
     private final Set<String> keys;
     private final Runnable hint;
     private final Map<String, String> states = new HashMap<>();
-    private final Map<String, Future<?>> alarms = new HashMap<>();
+    private final Map<String, Future<?>> expiryTimers = new HashMap<>();
 
-    /** Two threads watch; the others ring alarms and complete objects. */
+    /** Two threads run the watches; the others fire the lease expiry timers and add missing annotations. */
     private final ScheduledThreadPoolExecutor threads = new ScheduledThreadPoolExecutor(
             4,
             work -> {
@@ -46,16 +46,17 @@ final class ObjectWatch implements Watch {
             },
             new ThreadPoolExecutor.DiscardPolicy());
 
-    ObjectWatch(ApiClient api, Layout layout, Expiry expiry, String folder, Set<String> keys, Runnable hint) {
+    ObjectWatch(
+            ApiClient api, Layout layout, LeaseExpiryTracker expiry, String prefix, Set<String> keys, Runnable hint) {
         this.api = api;
         this.layout = layout;
         this.expiry = expiry;
-        this.folder = folder;
+        this.prefix = prefix;
         this.keys = Set.copyOf(keys);
         this.hint = hint;
     }
 
-    /** Each request lasts two thirds of the ttl, so that a silent connection is noticed in time. */
+    /** Starts the watches. Each is reopened after two thirds of the ttl, so that a dead connection is noticed. */
     void start(Duration ttl) {
         long seconds = Math.max(1, ttl.toSeconds() * 2 / 3 - 1);
         for (ObjectName.Resource resource : List.of(layout.resource(), ObjectName.Resource.PODS)) {
@@ -65,27 +66,27 @@ final class ObjectWatch implements Watch {
 
     private void follow(ObjectName.Resource resource, long seconds) {
         AtomicReference<String> from = new AtomicReference<>("");
-        List<Edit> companions = layout.companions(folder);
+        List<Edit> companions = layout.auxiliaryObjects(prefix);
         while (!threads.isShutdown()) {
             DcsDeadline next = DcsDeadline.in(Duration.ofSeconds(1));
             try {
                 if (resource == layout.resource()) {
-                    api.findServers(DcsDeadline.in(CALL));
+                    api.findServers(DcsDeadline.in(REQUEST_TIMEOUT));
                     for (Edit companion : companions) {
-                        api.offer(companion, DcsDeadline.in(CALL));
+                        api.tryCreate(companion, DcsDeadline.in(REQUEST_TIMEOUT));
                     }
                     companions = List.of();
                 }
                 api.watch(
                         resource,
-                        layout.selector(folder, resource),
+                        layout.selector(prefix, resource),
                         Objects.requireNonNull(from.get()),
                         seconds,
-                        event -> from.set(heard(resource, event)));
+                        event -> from.set(handleEvent(resource, event)));
             } catch (DcsException e) {
-                LOG.debug("{}", e.getMessage());
+                LOG.debug("Restarting the Kubernetes watch: {}", e.getMessage());
                 if (!from.getAndSet("").isEmpty()) {
-                    disturbed();
+                    resetAfterError();
                 }
             }
             while (!next.isOver() && !threads.isShutdown()) {
@@ -94,35 +95,38 @@ final class ObjectWatch implements Watch {
         }
     }
 
-    /** Returns the resourceVersion to go on from. After an error, such as 410, that is empty: all objects are listed anew. */
-    private String heard(ObjectName.Resource resource, JsonNode event) {
+    /**
+     * Handles a watch event and returns the resourceVersion from which to resume the watch. After an error event, such
+     * as 410 Gone, the result is empty, so that the next watch starts by listing all objects.
+     */
+    private String handleEvent(ObjectName.Resource resource, JsonNode event) {
         ApiObject object = ApiObject.of(resource, event.path("object"), 0);
         switch (event.path("type").asText()) {
             case "ADDED", "MODIFIED" -> changed(object, true);
             case "DELETED" -> changed(object, false);
-            case "ERROR" -> disturbed();
-            default -> LOG.trace("no change: {}", event);
+            case "ERROR" -> resetAfterError();
+            default -> LOG.trace("Ignoring watch event: {}", event);
         }
         return object.resourceVersion();
     }
 
-    private synchronized void disturbed() {
+    private synchronized void resetAfterError() {
         states.clear();
-        ring();
+        notifyListener();
     }
 
     private synchronized void changed(ApiObject object, boolean exists) {
-        boolean news = expiry.noteDeaths(object);
-        List<Place> places = layout.places(folder, object);
-        for (Place place : places) {
+        boolean news = expiry.recordDeadContainers(object);
+        List<KeyMapping> places = layout.mappings(prefix, object);
+        for (KeyMapping place : places) {
             Optional<StoredKey> key = StoredKey.in(object, place).filter(stored -> exists);
-            Optional.ofNullable(alarms.remove(place.key())).ifPresent(alarm -> alarm.cancel(false));
+            Optional.ofNullable(expiryTimers.remove(place.key())).ifPresent(alarm -> alarm.cancel(false));
             key.flatMap(StoredKey::term)
-                    .ifPresent(term -> alarms.put(
+                    .ifPresent(term -> expiryTimers.put(
                             place.key(),
                             threads.schedule(
-                                    this::ring,
-                                    expiry.end(place.key(), term) - System.nanoTime(),
+                                    this::notifyListener,
+                                    expiry.expiresAt(place.key(), term) - System.nanoTime(),
                                     TimeUnit.NANOSECONDS)));
             if (keys.contains(place.key())) {
                 String state = key.map(stored -> stored.stamped()
@@ -133,30 +137,33 @@ final class ObjectWatch implements Watch {
             }
         }
         if (news) {
-            ring();
+            notifyListener();
         }
         if (exists && !places.isEmpty()) {
             threads.execute(() -> complete(object));
         }
     }
 
-    /** For objects that Patroni made. After a conflict another event follows. */
+    /**
+     * Adds the annotation that protects Endpoints from deletion, which is missing on objects that Patroni created. If
+     * the write conflicts, the next watch event for the object retries it.
+     */
     private void complete(ApiObject object) {
         try {
             Edit edit = Edit.of(object);
-            layout.complete(folder, edit);
+            layout.complete(prefix, edit);
             if (!edit.annotations().equals(object.annotations())) {
-                api.write(edit, DcsDeadline.in(CALL));
+                api.write(edit, DcsDeadline.in(REQUEST_TIMEOUT));
             }
         } catch (DcsException e) {
             LOG.warn(
-                    "{} is not protected against a restart of the controller manager: {}",
+                    "Could not annotate {}, so kube-controller-manager may delete it when it restarts: {}",
                     object.name(),
                     e.getMessage());
         }
     }
 
-    private void ring() {
+    private void notifyListener() {
         if (!threads.isShutdown()) {
             hint.run();
         }

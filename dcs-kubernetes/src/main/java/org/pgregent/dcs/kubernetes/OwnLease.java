@@ -7,11 +7,14 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.pgregent.dcs.spi.Lease;
 
-/** A lease of this process. The server does not know it: a renewal writes each of its keys again. */
+/**
+ * A lease held by this process. The API server does not know about it, so it is emulated: a renewal rewrites each key
+ * that is attached to the lease.
+ */
 final class OwnLease {
 
-    /** @param sure false while it is unknown whether the write arrived */
-    record Held(Place place, byte[] value, boolean sure) {}
+    /** A key attached to this lease; {@code sure} is false while the outcome of its write is unknown. */
+    record Held(KeyMapping place, byte[] value, boolean sure) {}
 
     private final Lease lease;
     private final Stamp.Origin origin;
@@ -31,7 +34,7 @@ final class OwnLease {
         return lease;
     }
 
-    synchronized boolean isOver() {
+    synchronized boolean isExpired() {
         return ended || System.nanoTime() - sinceNanos >= lease.ttl().toNanos();
     }
 
@@ -52,40 +55,44 @@ final class OwnLease {
         sinceNanos = beganNanos;
     }
 
-    /** Those in pods come last. */
+    /** Returns the keys attached to this lease. Keys stored in pods come last. */
     synchronized List<Held> keys() {
         return keys.values().stream()
                 .sorted(Comparator.comparing(held -> held.place().isInPod()))
                 .toList();
     }
 
-    synchronized void mayHold(Place place, byte[] value) {
+    synchronized void mayHold(KeyMapping place, byte[] value) {
         keys.putIfAbsent(place.key(), new Held(place, value, false));
     }
 
-    synchronized void holds(Place place, byte[] value) {
+    synchronized void holds(KeyMapping place, byte[] value) {
         keys.put(place.key(), new Held(place, value, true));
     }
 
-    /** Whether an operator or kubectl has touched the annotations of a key on this lease, and left its value. */
-    synchronized boolean wasTouched(StoredKey key) {
-        Held held = keys.get(key.place().key());
+    /**
+     * Returns whether another program, such as kubectl, edited the annotations of one of this lease's keys without
+     * changing the key's value. Such a key still counts as attached to this lease.
+     */
+    synchronized boolean wasEditedExternally(StoredKey key) {
+        Held held = keys.get(key.mapping().key());
         return !key.stamped() && held != null && held.sure() && Arrays.equals(held.value(), key.value());
     }
 
-    synchronized void forget(Place place) {
+    synchronized void forget(KeyMapping place) {
         keys.remove(place.key());
     }
 
     /**
-     * Whether a key that names this lease is protected by it. Example: n1's write arrives late, after a renewal that did not find the
-     * key. n1 does not renew that key, so n2 will take it after one ttl.
+     * Returns whether renewing this lease also renews the given key, which is stored with this lease's ID. The result
+     * is false if a delayed write stored the key after a renewal had found it missing. Such a key is never renewed and
+     * another node can take it after one ttl, so this node must not rely on it.
      */
     synchronized boolean covers(StoredKey key) {
-        boolean covered = keys.containsKey(key.place().key())
-                && (key.place().isInPod() || key.term().orElseThrow().renewal() >= confirmed);
+        boolean covered = keys.containsKey(key.mapping().key())
+                && (key.mapping().isInPod() || key.term().orElseThrow().renewal() >= confirmed);
         if (covered) {
-            holds(key.place(), key.value());
+            holds(key.mapping(), key.value());
         }
         return covered;
     }

@@ -13,25 +13,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The pod and the container in which this agent runs.
- *
- * <p>A process cannot learn its containerID reliably: right after a restart the pod's status still names the former container. So the
- * agent writes a random mark into its termination log. The kubelet publishes that file when this very container has ended.
+ * The pod and container of this agent. Right after a restart, the pod's status still shows the previous containerID.
+ * The agent therefore identifies its container by a random ID that it writes to the termination log, which the kubelet
+ * publishes when exactly this container has terminated.
  */
 final class OwnPod {
 
     static final Path TERMINATION_LOG = Path.of("/dev/termination-log");
 
     private static final Logger LOG = LoggerFactory.getLogger(OwnPod.class);
-    private static final String MARK_WORDS = "pgregent container ";
-    private static final Pattern MARK = Pattern.compile(MARK_WORDS + "([0-9a-f]{16})");
+    private static final String MARK_PREFIX = "pgregent container ";
+    private static final Pattern MARK = Pattern.compile(MARK_PREFIX + "([0-9a-f]{16})");
 
     private final ObjectName name;
     private final Optional<Path> terminationLog;
     private volatile ApiObject known;
     private final Path stateDir;
     private volatile Stamp.Origin origin = Stamp.Origin.UNKNOWN;
-    private volatile String said = "";
+    private volatile String lastWarning = "";
 
     /** @param terminationLog empty if the agent runs outside of Kubernetes */
     OwnPod(String name, Path stateDir, Optional<Path> terminationLog) {
@@ -45,7 +44,7 @@ final class OwnPod {
         return name;
     }
 
-    /** As it was at the last {@link #confirm}. */
+    /** Returns the pod as of the last {@link #confirm}. */
     ApiObject known() {
         return known;
     }
@@ -54,22 +53,24 @@ final class OwnPod {
         return origin;
     }
 
-    /** After a forced deletion this process may live on beside a new pod of its name, and must not speak for that one. */
+    /**
+     * Verifies that the pod exists, has the labels and was not replaced. After a forced deletion, this process may keep
+     * running while a new pod has the same name, and must not act for the new pod.
+     */
     synchronized void confirm(ApiObject pod, Map<String, String> labels) throws DcsUnavailableException {
         if (!pod.exists()) {
-            throw complaint("there is no pod '" + name.name()
+            throw logAndCreateException("there is no pod '" + name.name()
                     + "'; name must be the name of this agent's pod, and kubernetes.namespace its namespace");
         }
         if (terminationLog.isPresent() && known.exists() && !known.uid().equals(pod.uid())) {
-            throw complaint("the pod '" + name.name()
-                    + "' of this agent was deleted, and a new pod has its name; end this process");
+            throw logAndCreateException("the pod '" + name.name()
+                    + "' of this agent was deleted, and a new pod has its name; stop this process");
         }
         if (!pod.labels().entrySet().containsAll(labels.entrySet())) {
-            throw complaint("the pod '" + name.name() + "' has the labels " + pod.labels()
-                    + ", so the other members do not see it; give it " + labels);
+            throw logAndCreateException("the pod '" + name.name() + "' has the labels " + pod.labels()
+                    + ", so the other members do not see it; add the labels " + labels);
         }
-        // Only in a process namespace of its own does the kernel end all processes before the container counts as
-        // ended.
+        // With a shared PID namespace, the exit of this container does not prove that PostgreSQL has stopped.
         boolean alone = !pod.json().at("/spec/shareProcessNamespace").asBoolean()
                 && !pod.json().at("/spec/hostPID").asBoolean();
         if (!known.exists()) {
@@ -81,12 +82,12 @@ final class OwnPod {
         known = pod;
     }
 
-    /** Logged here, because the caller takes it for a passing fault. */
-    DcsUnavailableException complaint(String message) {
-        if (!message.equals(said)) {
-            LOG.warn("{}", message);
+    /** Logs the message once and returns it as an exception, which callers treat as a transient error. */
+    DcsUnavailableException logAndCreateException(String message) {
+        if (!message.equals(lastWarning)) {
+            LOG.warn("Cannot use Kubernetes as the DCS: {}", message);
         }
-        said = message;
+        lastWarning = message;
         return new DcsUnavailableException(message);
     }
 
@@ -99,7 +100,7 @@ final class OwnPod {
             return Files.readString(file);
         } catch (IOException e) {
             LOG.warn(
-                    "{} cannot be used ({}): a new pod on this volume will wait for the lease of this one",
+                    "Cannot read or write {} ({}); a new pod on this volume will have to wait until this pod's lease expires",
                     file,
                     e.toString());
             return Stamp.random();
@@ -109,18 +110,21 @@ final class OwnPod {
     private static String markIn(Path log) {
         try {
             String fresh = Stamp.random();
-            Files.writeString(log, MARK_WORDS + fresh + "\n", StandardOpenOption.APPEND);
+            Files.writeString(log, MARK_PREFIX + fresh + "\n", StandardOpenOption.APPEND);
             return fresh;
         } catch (IOException e) {
             LOG.info(
-                    "{} cannot be written ({}): if this container is killed, a failover waits for ttl",
+                    "Cannot write {} ({}); if this container is killed, failover has to wait until ttl expires",
                     log,
                     e.toString());
             return "";
         }
     }
 
-    /** The marks of a pod's containers that have died. An agent that ends with 0 and leaves its lease wants it to last. */
+    /**
+     * Returns the IDs that the pod's crashed containers wrote to their termination logs; their leases count as expired.
+     * Exit code 0 is excluded: an agent that exits cleanly without revoking its lease intends to keep it.
+     */
     static List<String> deadContainers(ApiObject pod) {
         return pod.json().at("/status/containerStatuses").findValues("terminated").stream()
                 .filter(end -> end.path("exitCode").asInt() != 0)

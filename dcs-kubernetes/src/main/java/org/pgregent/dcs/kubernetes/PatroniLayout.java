@@ -12,11 +12,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** Patroni's objects and annotations; this module's README has the table. */
+/** Maps DCS keys to the objects and annotations that Patroni uses. This module's README lists them. */
 final class PatroniLayout implements Layout {
 
-    /** A controller manager that starts deletes all Endpoints that have neither a Service nor this annotation. */
-    static final String SPARED = "control-plane.alpha.kubernetes.io/leader";
+    /** On startup, kube-controller-manager deletes all Endpoints that have neither a Service nor this annotation. */
+    static final String KEEP_ENDPOINTS_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
 
     private static final String MEMBERS = "/members/";
     private static final String OPTIME = "optime";
@@ -25,16 +25,16 @@ final class PatroniLayout implements Layout {
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
-    private final Duration usualTtl;
+    private final Duration defaultTtl;
     private final Map<ObjectName, String> holders = new ConcurrentHashMap<>();
 
-    /** By this agent's member key, its PostgreSQL was primary and takes no writes any more. */
+    /** Whether this agent's member key has the role "demoted", so its PostgreSQL no longer accepts writes. */
     private volatile boolean demoted;
 
-    PatroniLayout(KubernetesSettings settings, OwnPod pod, Duration usualTtl) {
+    PatroniLayout(KubernetesSettings settings, OwnPod pod, Duration defaultTtl) {
         this.settings = settings;
         this.pod = pod;
-        this.usualTtl = usualTtl;
+        this.defaultTtl = defaultTtl;
     }
 
     @Override
@@ -43,149 +43,159 @@ final class PatroniLayout implements Layout {
     }
 
     @Override
-    public String folderOf(String key) {
+    public String prefixOf(String key) {
         Matcher known = KEY.matcher(key);
         return known.matches() ? Objects.requireNonNullElse(known.group(1), known.group(2)) : key;
     }
 
     @Override
-    public Map<String, String> labels(String folder) {
+    public Map<String, String> labels(String prefix) {
         Map<String, String> labels = new TreeMap<>(settings.labels().all());
-        labels.put(settings.labels().scope(), scope(folder));
+        labels.put(settings.labels().scope(), scope(prefix));
         return labels;
     }
 
-    /** The other objects are known by their names, and must not seem absent after a label is added to the configuration. */
+    /**
+     * Selects pods by all labels, but Endpoints and ConfigMaps by scope only, because they must still be found after a
+     * label is added to the configuration.
+     */
     @Override
-    public Map<String, String> selector(String folder, ObjectName.Resource resource) {
+    public Map<String, String> selector(String prefix, ObjectName.Resource resource) {
         return resource == ObjectName.Resource.PODS
-                ? labels(folder)
-                : Map.of(settings.labels().scope(), scope(folder));
+                ? labels(prefix)
+                : Map.of(settings.labels().scope(), scope(prefix));
     }
 
     @Override
-    public Place place(String key) throws DcsRefusedException {
-        String folder = folderOf(key);
-        if (key.startsWith(folder + MEMBERS)) {
-            return member(folder, key.substring(key.lastIndexOf('/') + 1));
+    public KeyMapping mapping(String key) throws DcsRefusedException {
+        String prefix = prefixOf(key);
+        if (key.startsWith(prefix + MEMBERS)) {
+            return member(prefix, key.substring(key.lastIndexOf('/') + 1));
         }
-        return fixed(folder)
+        return fixed(prefix)
                 .filter(place -> place.key().equals(key))
                 .findFirst()
-                .orElseThrow(() -> new DcsRefusedException("Kubernetes has no place for the key " + key));
+                .orElseThrow(() -> new DcsRefusedException("no Kubernetes annotation is defined for the key " + key));
     }
 
     @Override
-    public List<Place> places(String folder, ApiObject object) {
+    public List<KeyMapping> mappings(String prefix, ApiObject object) {
         return object.name().resource() == ObjectName.Resource.PODS
-                ? List.of(member(folder, object.name().name()))
-                : fixed(folder)
+                ? List.of(member(prefix, object.name().name()))
+                : fixed(prefix)
                         .filter(place -> place.object().equals(object.name()))
                         .toList();
     }
 
-    private Stream<Place> fixed(String folder) {
-        ObjectName lock = lock(folder);
-        ObjectName config = object(folder, "-config");
-        List<String> order = List.of("leader", "member", "scheduled_at");
+    private Stream<KeyMapping> fixed(String prefix) {
+        ObjectName lock = lock(prefix);
+        ObjectName config = object(prefix, "-config");
+        List<String> failoverFields = List.of("leader", "member", "scheduled_at");
         return Stream.of(
-                new LockPlace(folder + "/leader", lock, settings, pod, usualTtl),
-                new FieldsPlace(
-                        folder + "/status",
+                new LeaderKeyMapping(prefix + "/leader", lock, settings, pod, defaultTtl),
+                new JsonFieldsMapping(
+                        prefix + "/status",
                         lock,
                         "status",
                         List.of(OPTIME, "slots", "retain_slots", "regent_timeline"),
                         Set.of(),
                         false),
-                new Place(folder + "/failsafe", lock, "failsafe"),
-                new Place(folder + "/config", config, "config"),
-                new Place(folder + "/initialize", config, "initialize"),
-                new Place(folder + "/history", config, "history"),
-                new FieldsPlace(
-                        folder + "/sync",
-                        object(folder, "-sync"),
+                new KeyMapping(prefix + "/failsafe", lock, "failsafe"),
+                new KeyMapping(prefix + "/config", config, "config"),
+                new KeyMapping(prefix + "/initialize", config, "initialize"),
+                new KeyMapping(prefix + "/history", config, "history"),
+                new JsonFieldsMapping(
+                        prefix + "/sync",
+                        object(prefix, "-sync"),
                         "sync",
                         List.of("leader", "quorum", "sync_standby"),
                         Set.of("leader", "sync_standby"),
                         true),
-                new FieldsPlace(
-                        folder + "/failover", object(folder, "-failover"), "failover", order, Set.copyOf(order), true));
+                new JsonFieldsMapping(
+                        prefix + "/failover",
+                        object(prefix, "-failover"),
+                        "failover",
+                        failoverFields,
+                        Set.copyOf(failoverFields),
+                        true));
     }
 
-    private Place member(String folder, String name) {
-        return new PodPlace(
-                folder + MEMBERS + name,
+    private KeyMapping member(String prefix, String name) {
+        return new MemberKeyMapping(
+                prefix + MEMBERS + name,
                 new ObjectName(ObjectName.Resource.PODS, name),
                 settings.labels(),
-                () -> name.equals(holders.get(lock(folder))));
+                () -> name.equals(holders.get(lock(prefix))));
     }
 
     @Override
-    public void seen(ApiObject object) {
+    public void onObjectState(ApiObject object) {
         if (object.name().resource() == resource()) {
-            holders.put(object.name(), object.annotations().getOrDefault(LockPlace.HOLDER, ""));
+            holders.put(object.name(), object.annotations().getOrDefault(LeaderKeyMapping.HOLDER, ""));
         }
     }
 
     @Override
-    public void offered(Place place, byte[] value) {
+    public void beforeWrite(KeyMapping place, byte[] value) {
         if (place.object().equals(pod.name())) {
-            demoted = PodPlace.isDemoted(value);
+            demoted = MemberKeyMapping.isDemoted(value);
         }
     }
 
     @Override
-    public void complete(String folder, Edit edit) throws DcsRefusedException {
+    public void complete(String prefix, Edit edit) throws DcsRefusedException {
         ObjectName name = edit.before().name();
-        String owner = edit.labels().getOrDefault(settings.labels().scope(), scope(folder));
-        if (!owner.equals(scope(folder))) {
-            throw new DcsRefusedException(name + " belongs to the cluster '" + owner + "'; choose another scope than '"
-                    + scope(folder) + "'");
+        String owner = edit.labels().getOrDefault(settings.labels().scope(), scope(prefix));
+        if (!owner.equals(scope(prefix))) {
+            throw new DcsRefusedException(name + " belongs to the cluster '" + owner + "'; choose a scope other than '"
+                    + scope(prefix) + "'");
         }
-        edit.labels().putAll(labels(folder));
-        // Never on the lock: with this annotation its address would not reach the Service.
-        if (name.resource() == ObjectName.Resource.ENDPOINTS && !name.equals(lock(folder))) {
-            edit.annotations().putIfAbsent(SPARED, "{}");
+        edit.labels().putAll(labels(prefix));
+        // This annotation stops kube-controller-manager from deleting the Endpoints. The leader key's Endpoints must
+        // not have it, because Kubernetes would then not route the Service to the leader.
+        if (name.resource() == ObjectName.Resource.ENDPOINTS && !name.equals(lock(prefix))) {
+            edit.annotations().putIfAbsent(KEEP_ENDPOINTS_ANNOTATION, "{}");
         }
-        if (settings.useEndpoints() && name.equals(lock(folder)) && isLastPosition(edit)) {
+        if (settings.useEndpoints() && name.equals(lock(prefix)) && isLastPosition(edit)) {
             edit.fields().putNull("subsets");
         }
     }
 
     /**
-     * Whether this is the write by which a leader records its last position before it releases the lock. That write takes the address
-     * away already. While Endpoints have an address, each write to them costs kube-proxy an update, and after two updates it waits a
-     * second: the next leader's address must not be the third. If the leader goes on after all, its next renewal brings the address back.
+     * Returns whether this write publishes the final LSN of a demoted leader, which releases the leader key next. The
+     * caller then removes the leader's address from the Endpoints in this write already, so that the release causes no
+     * second kube-proxy update: after two updates, kube-proxy waits a second before it routes to the new leader. If
+     * this node remains the leader after all, its next lease renewal restores the address.
      */
     private boolean isLastPosition(Edit edit) {
         Map<String, String> before = edit.before().annotations();
         return demoted
-                && pod.name().name().equals(before.get(LockPlace.HOLDER))
+                && pod.name().name().equals(before.get(LeaderKeyMapping.HOLDER))
                 && !Objects.equals(before.get(OPTIME), edit.annotations().get(OPTIME));
     }
 
-    /** Patroni protects SCOPE-config by a Service, and tools look for it. */
+    /** Returns the headless Service with which Patroni protects the SCOPE-config Endpoints. Other tools expect it. */
     @Override
-    public List<Edit> companions(String folder) {
+    public List<Edit> auxiliaryObjects(String prefix) {
         Edit service = Edit.of(ApiObject.absent(
                 new ObjectName(
-                        ObjectName.Resource.SERVICES, object(folder, "-config").name()),
+                        ObjectName.Resource.SERVICES, object(prefix, "-config").name()),
                 0));
-        service.labels().putAll(labels(folder));
+        service.labels().putAll(labels(prefix));
         service.fields().putObject("spec").put("clusterIP", "None");
         return settings.useEndpoints() ? List.of(service) : List.of();
     }
 
-    private ObjectName lock(String folder) {
-        return object(folder, settings.useEndpoints() ? "" : "-leader");
+    private ObjectName lock(String prefix) {
+        return object(prefix, settings.useEndpoints() ? "" : "-leader");
     }
 
-    private ObjectName object(String folder, String suffix) {
-        return new ObjectName(resource(), scope(folder).replace('_', '-') + suffix);
+    private ObjectName object(String prefix, String suffix) {
+        return new ObjectName(resource(), scope(prefix).replace('_', '-') + suffix);
     }
 
-    /** The top-level setting {@code namespace}, which comes before it, means nothing in Kubernetes. */
-    private static String scope(String folder) {
-        return folder.substring(folder.lastIndexOf('/') + 1);
+    /** Returns the cluster name, the last element of a key prefix such as {@code /service/main}. */
+    private static String scope(String prefix) {
+        return prefix.substring(prefix.lastIndexOf('/') + 1);
     }
 }

@@ -12,31 +12,27 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The version and the lease of one key, in an annotation beside it. Kubernetes has no leases, and one version for all keys of an object.
- *
- * <p>Patroni and kubectl leave this annotation in place when they change the key. So it carries a checksum of the key's annotations, and
- * counts only while that fits.
+ * The version and lease of one DCS key, stored in an extra annotation, because annotations have no leases and share
+ * their object's resourceVersion. Patroni and kubectl change a key without updating its stamp, so a stamp is valid only
+ * while its checksum matches the key's annotations.
  */
 record Stamp(String version, Optional<Term> term) {
 
-    /**
-     * One renewal of a lease.
-     *
-     * @param renewal counts up
-     */
+    /** A lease as recorded with a key: its ID, ttl and holder, and a counter that each renewal increments. */
     record Term(String lease, Duration ttl, long renewal, Origin origin) {}
 
     /**
-     * Where the holder of a lease runs.
-     *
-     * @param pod its uid
-     * @param volume a random name of the agent's state folder
-     * @param container see {@link OwnPod}; empty if the container's end cannot be seen, or does not end PostgreSQL
+     * Identifies a lease holder by its pod's UID and by random IDs of its state directory and container. The container
+     * ID is empty if other nodes cannot see the container exit, or if PostgreSQL could outlive the container.
      */
     record Origin(String pod, String volume, String container) {
         static final Origin UNKNOWN = new Origin("", "", "");
 
-        /** Only one agent at a time runs in a pod or on a state folder. Any other pod of the same name may still be running. */
+        /**
+         * Returns whether this agent may take over a key from the agent {@code former}. It may if that agent is
+         * unknown, or used the same pod UID or state directory and so must have exited. An equal pod name is not
+         * enough, because the agent in a replaced pod may still be running.
+         */
         boolean mayTakeOver(Origin former) {
             return former.equals(UNKNOWN) || pod.equals(former.pod()) || volume.equals(former.volume());
         }
@@ -48,7 +44,7 @@ record Stamp(String version, Optional<Term> term) {
         return HexFormat.of().toHexDigits(RANDOM.nextLong());
     }
 
-    static Optional<Stamp> read(Place place, Map<String, String> annotations) {
+    static Optional<Stamp> read(KeyMapping place, Map<String, String> annotations) {
         JsonNode json = ApiClient.parse(annotations.getOrDefault(place.stampName(), ""));
         if (!json.path("sum").asText().equals(checksum(place, annotations))) {
             return Optional.empty();
@@ -65,8 +61,8 @@ record Stamp(String version, Optional<Term> term) {
                 new Stamp(json.path("version").asText(), json.has("lease") ? Optional.of(term) : Optional.empty()));
     }
 
-    /** Call it after the key's own annotations are set. */
-    void write(Place place, Map<String, String> annotations) {
+    /** Stores this stamp as an annotation. Set the key's other annotations first, as the stamp has their checksum. */
+    void write(KeyMapping place, Map<String, String> annotations) {
         ObjectNode json =
                 ApiClient.JSON.createObjectNode().put("version", version).put("sum", checksum(place, annotations));
         term.ifPresent(t -> json.put("lease", t.lease())
@@ -78,14 +74,14 @@ record Stamp(String version, Optional<Term> term) {
         annotations.put(place.stampName(), json.toString());
     }
 
-    static String checksum(Place place, Map<String, String> annotations) {
+    static String checksum(KeyMapping place, Map<String, String> annotations) {
         try {
             MessageDigest digest = MessageDigest.getInstance("SHA-256");
             place.annotationNames()
                     .forEach(name -> digest.update((annotations.get(name) + "\0").getBytes(StandardCharsets.UTF_8)));
             return HexFormat.of().formatHex(digest.digest(), 0, 8);
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every JDK has SHA-256", e);
+            throw new IllegalStateException("the JDK does not provide SHA-256", e);
         }
     }
 }

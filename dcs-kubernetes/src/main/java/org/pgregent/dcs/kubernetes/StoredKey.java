@@ -6,28 +6,24 @@ import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Version;
 
-/**
- * A key as it stands in an object, whether its lease lives or not.
- *
- * @param stamped false if another program wrote it last
- */
-record StoredKey(Place place, byte[] value, Version version, Optional<Stamp.Term> term, boolean stamped) {
+/** A stored DCS key, even if its lease has expired; {@code stamped} is false if another program wrote it last. */
+record StoredKey(KeyMapping mapping, byte[] value, Version version, Optional<Stamp.Term> term, boolean stamped) {
 
-    static Optional<StoredKey> in(ApiObject object, Place place) {
+    static Optional<StoredKey> in(ApiObject object, KeyMapping mapping) {
         Map<String, String> annotations = object.annotations();
-        return place.read(annotations).map(value -> {
-            Optional<Stamp> own = Stamp.read(place, annotations);
+        return mapping.read(annotations).map(value -> {
+            Optional<Stamp> own = Stamp.read(mapping, annotations);
             Stamp stamp = own.orElseGet(() -> {
-                // Patroni's renewal changes the checksum, so each one is a term of its own.
-                String sum = Stamp.checksum(place, annotations);
+                // Another program, such as Patroni, wrote the key: use its annotations' checksum as the version.
+                String sum = Stamp.checksum(mapping, annotations);
                 return new Stamp(
                         sum,
-                        place.foreignTtl(annotations).map(ttl -> new Stamp.Term(sum, ttl, 0, Stamp.Origin.UNKNOWN)));
+                        mapping.foreignTtl(annotations).map(ttl -> new Stamp.Term(sum, ttl, 0, Stamp.Origin.UNKNOWN)));
             });
             return new StoredKey(
-                    place,
+                    mapping,
                     value,
-                    new Version(place.fillsObject() ? object.resourceVersion() : stamp.version()),
+                    new Version(mapping.fillsObject() ? object.resourceVersion() : stamp.version()),
                     stamp.term(),
                     own.isPresent());
         });

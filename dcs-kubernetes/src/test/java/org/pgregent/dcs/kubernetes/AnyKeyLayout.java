@@ -9,8 +9,9 @@ import java.util.stream.Stream;
 import org.pgregent.dcs.spi.DcsException;
 
 /**
- * The contract kit uses any keys and bytes, and Patroni's layout has no place for those. Here the kit's main key {@code a} is stored
- * as the leader key is, and all others share a second object, as {@code config} and {@code history} do.
+ * Maps the keys of the DCS contract tests to Kubernetes objects. Those tests use arbitrary key names and binary values,
+ * which Patroni's mapping cannot store. The key named {@code a}, which most tests use, is stored like the leader key.
+ * All other keys are annotations of a second object, like Patroni's {@code config} and {@code history}.
  */
 record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
 
@@ -20,7 +21,7 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
     }
 
     @Override
-    public String folderOf(String key) {
+    public String prefixOf(String key) {
         return "/contract/" + id(key);
     }
 
@@ -30,10 +31,11 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
     }
 
     @Override
-    public Place place(String key) {
-        String name = key.substring(folderOf(key).length() + 1);
+    public KeyMapping mapping(String key) {
+        String name = key.substring(prefixOf(key).length() + 1);
         if (name.equals("a")) {
-            return new LockPlace(key, new ObjectName(resource(), id(key)), settings, pod, Duration.ofSeconds(30)) {
+            return new LeaderKeyMapping(
+                    key, new ObjectName(resource(), id(key)), settings, pod, Duration.ofSeconds(30)) {
                 @Override
                 Optional<byte[]> read(Map<String, String> annotations) {
                     return super.read(annotations).map(Base64.getDecoder()::decode);
@@ -45,7 +47,8 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
                 }
             };
         }
-        return new Place(key, new ObjectName(resource(), id(key) + "-config"), "k" + name.replace('/', '_') + "k") {
+        return new KeyMapping(
+                key, new ObjectName(resource(), id(key) + "-config"), "k" + name.replace('/', '_') + "k") {
             @Override
             Optional<byte[]> read(Map<String, String> annotations) {
                 return super.read(annotations).map(Base64.getDecoder()::decode);
@@ -59,12 +62,12 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
     }
 
     @Override
-    public List<Place> places(String folder, ApiObject object) {
+    public List<KeyMapping> mappings(String folder, ApiObject object) {
         Stream<String> stored = object.annotations().keySet().stream()
                 .filter(name -> name.startsWith("k"))
                 .map(name -> name.substring(1, name.length() - 1).replace('_', '/'));
         return Stream.concat(Stream.of("a"), stored)
-                .map(name -> place(folderOf(folder) + "/" + name))
+                .map(name -> mapping(prefixOf(folder) + "/" + name))
                 .filter(place ->
                         place.object().equals(object.name()) && place.key().startsWith(folder + "/"))
                 .toList();

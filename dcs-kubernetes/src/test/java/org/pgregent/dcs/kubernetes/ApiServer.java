@@ -28,7 +28,10 @@ import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.WaitRanOut;
 
-/** A real API server on its etcd, without a kubelet: pods are objects that do not run. Agents get the least rights that they need. */
+/**
+ * Runs a real Kubernetes API server with its etcd. There is no kubelet, so pods exist only as API objects. Agents get
+ * the minimum RBAC permissions that they need.
+ */
 public final class ApiServer implements AutoCloseable {
 
     static final String AGENT_TOKEN = "token-of-agent";
@@ -76,14 +79,16 @@ public final class ApiServer implements AutoCloseable {
 
     private static Path programs() throws Exception {
         Path root = Path.of("").toAbsolutePath();
-        while (!Files.exists(root.resolve("bin/install-test-tools"))) {
+        while (!Files.exists(root.resolve("bin/dev/install-test-tools"))) {
             root = root.getParent();
         }
-        Process finder = new ProcessBuilder(root + "/bin/install-test-tools", "--kubernetes")
+        Process finder = new ProcessBuilder(root + "/bin/dev/install-test-tools", "--kubernetes")
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
         String found = new String(finder.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
-        assertThat(finder.waitFor()).as("bin/install-test-tools --kubernetes").isZero();
+        assertThat(finder.waitFor())
+                .as("bin/dev/install-test-tools --kubernetes")
+                .isZero();
         return Path.of(found);
     }
 
@@ -118,7 +123,7 @@ public final class ApiServer implements AutoCloseable {
                         "--authorization-mode=RBAC",
                         "--service-cluster-ip-range=10.96.0.0/24",
                         "--disable-admission-plugins=ServiceAccount",
-                        // These need a newer etcd.
+                        // Disable the API server features that require a newer etcd than the one this test starts.
                         "--feature-gates=ConsistentListFromCache=false,WatchList=false"));
         processes.add(api);
         await("the API server", () -> {
@@ -176,7 +181,7 @@ public final class ApiServer implements AutoCloseable {
         return kubeconfig(url, "token: " + AGENT_TOKEN);
     }
 
-    /** Readable by all, because agents run as another user. */
+    /** Writes a kubeconfig file. The file is world-readable because agents run as a different OS user. */
     Path kubeconfig(String url, String login) throws IOException {
         Path file = Files.setPosixFilePermissions(
                 Files.createTempFile(folder, "kubeconfig", ".yml"), PosixFilePermissions.fromString("rw-r--r--"));
@@ -202,10 +207,10 @@ public final class ApiServer implements AutoCloseable {
     }
 
     /**
-     * As the administrator; the call must succeed.
+     * Sends a request as the cluster administrator and asserts that it succeeds.
      *
-     * @param path absolute, or within the namespace
-     * @param body JSON with single quotes
+     * @param path an absolute API path, or a path relative to the default namespace
+     * @param body JSON in which single quotes stand for double quotes
      */
     public JsonNode call(String method, String path, String body) throws IOException, InterruptedException {
         HttpResponse<String> response = send(

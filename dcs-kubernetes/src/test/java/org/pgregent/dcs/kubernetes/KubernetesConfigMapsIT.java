@@ -2,7 +2,7 @@ package org.pgregent.dcs.kubernetes;
 
 import org.junit.jupiter.api.Tag;
 
-/** The contract kit on ConfigMaps. */
+/** Runs the DCS contract tests with ConfigMaps instead of Endpoints. */
 @Tag("long")
 class KubernetesConfigMapsIT extends KubernetesContractIT {
 

@@ -14,7 +14,7 @@ import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
-/** The contract kit on Endpoints of a real API server. */
+/** Runs the DCS contract tests against a real Kubernetes API server, storing the keys in Endpoints objects. */
 class KubernetesContractIT extends DcsContract {
 
     @TempDir
@@ -54,7 +54,10 @@ class KubernetesContractIT extends DcsContract {
                 return Duration.ofSeconds(60);
             }
 
-            /** Makes all pods of a test at once, because later the server may be frozen. */
+            /**
+             * Returns a DCS client for the node. The first call in each test creates the pods of all three nodes,
+             * because the test may freeze the API server before it connects the other nodes.
+             */
             @Override
             public Dcs connect(String node) throws Exception {
                 String test = node.substring("n1-".length());
@@ -90,7 +93,7 @@ class KubernetesContractIT extends DcsContract {
 
             @Override
             public void recover() throws Exception {
-                proxy.pass();
+                proxy.restore();
             }
 
             @Override

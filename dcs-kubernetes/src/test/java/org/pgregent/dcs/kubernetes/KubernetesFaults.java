@@ -22,20 +22,22 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.testkit.TestCertificates;
 
-/** The answers and faults that only an API server has, and the ways to log in. */
-abstract class KubernetesFaults extends TwoPods {
+/**
+ * Tests the error responses and faults that are specific to the Kubernetes API server, and the authentication methods.
+ */
+abstract class KubernetesFaults extends TwoPodFixture {
 
     @ParameterizedTest
     @ValueSource(ints = {401, 403, 409, 418, 429, 500, 503})
-    void aRenewalIsTriedAgain(int status) throws Exception {
-        Lease lease = lead(n1, name1);
+    void aFailedRenewalIsRetried(int status) throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
         String before = object(lock).annotations().get("renewTime");
-        front.answer("PATCH.*", status, "{}");
+        faultProxy.respondOnce("PATCH.*", status, "{}");
 
         assertThat(n1.renew(lease, CALL)).isTrue();
 
         assertThat(object(lock).annotations().get("renewTime")).isNotEqualTo(before);
-        List<FaultyFront.Call> tries = front.calls("PATCH.*");
+        List<FaultInjectingProxy.Call> tries = faultProxy.calls("PATCH.*");
         assertThat(Duration.ofNanos(tries.get(1).nanos() - tries.get(0).nanos()))
                 .as("Retry-After")
                 .isGreaterThan(Duration.ofSeconds(status == 429 ? 1 : 0));
@@ -44,37 +46,37 @@ abstract class KubernetesFaults extends TwoPods {
     @ParameterizedTest
     @ValueSource(ints = {403, 409, 429, 500})
     void aRenewalThatKeepsFailingIsNotConfirmed(int status) throws Exception {
-        Lease lease = lead(n1, name1);
-        front.keepFailing("PATCH.*", status);
+        Lease lease = acquireLeaderKey(n1, name1);
+        faultProxy.keepFailing("PATCH.*", status);
 
         assertThatThrownBy(() -> n1.renew(lease, Duration.ofMillis(500)))
                 .isInstanceOfAny(DcsUnavailableException.class, DcsIndeterminateException.class);
 
-        front.heal();
+        faultProxy.clearFaults();
         assertThat(n1.renew(lease, CALL)).isTrue();
     }
 
     @Test
-    void anInvalidTokenDoesNotUseUpTheTimeOfACall() {
-        front.keepFailing("GET.*", 401);
+    void anInvalidTokenFailsAfterAFewAttempts() {
+        faultProxy.keepFailing("GET.*", 401);
         assertThatThrownBy(() -> read(n1, leader))
                 .isInstanceOf(DcsUnavailableException.class)
                 .hasMessageContaining("401");
-        assertThat(front.calls("GET.*")).hasSize(4);
+        assertThat(faultProxy.calls("GET.*")).hasSize(4);
     }
 
     @Test
-    void aRenewalWhoseAnswerIsLostSucceeds() throws Exception {
-        Lease lease = lead(n1, name1);
-        front.loseAnswer("PATCH.*");
+    void aRenewalWhoseResponseIsLostSucceeds() throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
+        faultProxy.dropResponse("PATCH.*");
         assertThat(n1.renew(lease, CALL)).isTrue();
-        assertThat(front.heal()).isFalse();
+        assertThat(faultProxy.clearFaults()).isFalse();
     }
 
     @Test
-    void aLockWhoseAnswerIsLostIsNoConflictAndIsRenewed() throws Exception {
-        Lease lease = n1.grant(LASTING, CALL);
-        front.loseAnswer("POST.*");
+    void aLockAcquiredWithALostResponseIsRenewed() throws Exception {
+        Lease lease = n1.grant(LONG_TTL, CALL);
+        faultProxy.dropResponse("POST.*");
         assertThatThrownBy(() -> n1.put(leader, bytes(name1), Expect.absent(), Optional.of(lease), CALL))
                 .isInstanceOf(DcsIndeterminateException.class);
         String before = object(lock).annotations().get("renewTime");
@@ -87,34 +89,34 @@ abstract class KubernetesFaults extends TwoPods {
 
     @Test
     void aLockThatArrivesAfterARenewalIsNotHeld() throws Exception {
-        Lease lease = n1.grant(LASTING, CALL);
-        front.answer("POST.*", 408, "{}");
+        Lease lease = n1.grant(LONG_TTL, CALL);
+        faultProxy.respondOnce("POST.*", 408, "{}");
         assertThatThrownBy(() -> n1.put(leader, bytes(name1), Expect.absent(), Optional.of(lease), CALL))
                 .isInstanceOf(DcsIndeterminateException.class);
         assertThat(n1.renew(lease, CALL)).isTrue();
 
-        front.deliver(front.calls("POST.*").get(0)).body().close();
+        faultProxy.deliver(faultProxy.calls("POST.*").get(0)).body().close();
 
         assertThat(read(n1, leader).orElseThrow().leaseId().orElseThrow()).isNotEqualTo(lease.id());
     }
 
     @Test
-    void podsThatCannotBeWrittenDoNotCostTheLock() throws Exception {
-        Lease lease = lead(n1, name1);
-        publish(n1, lease, "primary", "running");
-        front.answer("PATCH.*pods.*", 400, "{}");
+    void aFailedPodUpdateDoesNotLoseTheLock() throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
+        publishMember(n1, lease, "primary", "running");
+        faultProxy.respondOnce("PATCH.*pods.*", 400, "{}");
         assertThat(n1.renew(lease, CALL)).isTrue();
-        assertThat(front.heal()).isFalse();
+        assertThat(faultProxy.clearFaults()).isFalse();
         assertThat(read(n1, member1).orElseThrow().leaseId().orElseThrow())
                 .as("so that the agent writes it again")
                 .isNotEqualTo(lease.id());
     }
 
     @Test
-    void silentConnectionsAreReplaced() throws Exception {
+    void unresponsiveConnectionsAreReplaced() throws Exception {
         try (TcpProxy proxy = new TcpProxy(server.port())) {
             Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + proxy.port())));
-            Lease lease = lead(dcs, name1);
+            Lease lease = acquireLeaderKey(dcs, name1);
             dcs.watch(Set.of(leader, base + "/config"), hints::incrementAndGet);
             awaitHint();
             read(dcs, leader);
@@ -130,41 +132,41 @@ abstract class KubernetesFaults extends TwoPods {
 
     @ParameterizedTest
     @ValueSource(ints = {200, 410})
-    void aWatchThatIsTooOldListsAnew(int status) throws Exception {
-        lead(n2, name2);
-        front.answer(
+    void aWatchRelistsAfterItsResourceVersionExpires(int status) throws Exception {
+        acquireLeaderKey(n2, name2);
+        faultProxy.respondOnce(
                 ".*endpoints.*watch.*resourceVersion=[0-9]+",
                 status,
                 "{\"type\":\"ERROR\",\"object\":{\"code\":410}}\n");
         n1.watch(Set.of(base + "/config"), hints::incrementAndGet);
         ApiServer.await(
                 "a second watch from the start",
-                () -> front.calls(".*endpoints.*watch.*resourceVersion=").size() > 1);
+                () -> faultProxy.calls(".*endpoints.*watch.*resourceVersion=").size() > 1);
         hints.set(0);
         put(n2, "config", "{}", Expect.absent());
         awaitHint();
     }
 
     @Test
-    void theServersBehindTheServiceAreUsed() throws Exception {
-        front.answer(
+    void bypassApiServiceConnectsToTheServersDirectly() throws Exception {
+        faultProxy.respondOnce(
                 ".*endpoints/kubernetes",
                 200,
                 new String(
                         bytes("{'subsets':[{'addresses':[{'ip':'127.0.0.1'}],'ports':[{'port':" + server.port()
                                 + "}]}]}"),
                         StandardCharsets.UTF_8));
-        Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig(front.url()), "bypass_api_service", true));
-        lead(n2, name2);
+        Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig(faultProxy.url()), "bypass_api_service", true));
+        acquireLeaderKey(n2, name2);
         dcs.watch(Set.of(leader), hints::incrementAndGet);
         ApiServer.await("a read that does not pass the Service", () -> {
-            front.calls.clear();
-            return read(dcs, leader).isPresent() && front.calls.isEmpty();
+            faultProxy.calls.clear();
+            return read(dcs, leader).isPresent() && faultProxy.calls.isEmpty();
         });
     }
 
     @Test
-    void theTokenOfAPodIsReadAgain() throws Exception {
+    void reloadsTheServiceAccountToken() throws Exception {
         Files.writeString(folder.resolve("token"), "expired");
         KubernetesSettings settings = KubernetesSettings.parse(Map.of());
         ApiClient api = new ApiClient(
@@ -184,17 +186,17 @@ abstract class KubernetesFaults extends TwoPods {
     }
 
     @Test
-    void aCertificateWithinTheKubeconfigLogsIn() throws Exception {
+    void authenticatesWithACertificateEmbeddedInTheKubeconfig() throws Exception {
         TestCertificates.Issued agent = server.certificates().issue("agent");
         String login = "client-certificate-data: %s, client-key-data: %s"
                 .formatted(ApiServer.base64(agent.certificate()), ApiServer.base64(agent.key()));
-        lead(
+        acquireLeaderKey(
                 connect(name1, Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + server.port(), login))),
                 name1);
     }
 
     @Test
-    void aServerWithAnotherNameIsNotTrusted() throws Exception {
+    void aHostNameMismatchIsRefused() throws Exception {
         Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig("https://localhost:" + server.port())));
         assertThatThrownBy(() -> read(dcs, leader)).hasMessageContaining("SSLHandshakeException");
     }

@@ -20,19 +20,22 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Patroni's layout, and what Patroni, kubectl and the kubelet do to it. Shares its API server with {@link KubernetesFaults}. */
+/**
+ * Tests that keys are stored in Kubernetes objects as Patroni stores them, and how the client handles changes by
+ * Patroni, kubectl and the kubelet. Extends {@link KubernetesFaults} so that both share one API server.
+ */
 class KubernetesLayoutIT extends KubernetesFaults {
 
     @Test
-    void theLockRoutesTheService() throws Exception {
-        Lease lease = lead(n1, name1);
+    void theLeaderEndpointsPointToTheLockHolder() throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
         ApiObject first = object(lock);
         assertThat(first.annotations())
                 .containsEntry("transitions", "0")
                 .containsEntry("ttl", "3600")
-                .doesNotContainKey(PatroniLayout.SPARED);
+                .doesNotContainKey(PatroniLayout.KEEP_ENDPOINTS_ANNOTATION);
         assertThat(first.json().path("subsets").toString()).contains("10.1.0.1", "node1", name1, "5432");
-        publish(n1, lease, "primary", "running");
+        publishMember(n1, lease, "primary", "running");
         n1.renew(lease, CALL);
         n1.renew(lease, CALL);
         assertThat(server.get(lock).path("subsets")).isEqualTo(first.json().path("subsets"));
@@ -40,7 +43,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
         n1.delete(leader, Expect.heldBy(lease), CALL);
         assertThat(server.get(lock).has("subsets")).isFalse();
 
-        lead(
+        acquireLeaderKey(
                 connect(name2, Map.of("pod_ip", "10.9.9.9", "ports", List.of(Map.of("name", "sql", "port", 6432)))),
                 name2);
         assertThat(object(lock).annotations()).containsEntry("transitions", "1");
@@ -51,16 +54,17 @@ class KubernetesLayoutIT extends KubernetesFaults {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void theLastPositionOfADemotedLeaderTakesTheAddressAway(boolean podDeleted) throws Exception {
-        Lease lease = lead(n1, name1);
-        publish(n1, lease, "primary", "stopping");
+    void theFinalStatusOfADemotedLeaderRemovesItsAddress(boolean podDeleted) throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
+        publishMember(n1, lease, "primary", "stopping");
         put(n1, "status", "{'optime':1}", Expect.anything());
         assertThat(server.get(lock).has("subsets")).as("while before_stop runs").isTrue();
         if (podDeleted) {
             server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
-            assertThatThrownBy(() -> publish(n1, lease, "demoted", "stopped")).hasMessageContaining("there is no pod");
+            assertThatThrownBy(() -> publishMember(n1, lease, "demoted", "stopped"))
+                    .hasMessageContaining("there is no pod");
         } else {
-            publish(n1, lease, "demoted", "stopped");
+            publishMember(n1, lease, "demoted", "stopped");
         }
 
         put(n1, "status", "{'optime':2}", Expect.anything());
@@ -74,15 +78,15 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void aDemotedMemberLeavesTheAddressOfAnotherLeader() throws Exception {
-        publish(n1, n1.grant(LASTING, CALL), "demoted", "stopped");
-        lead(n2, name2);
+    void aDemotedMemberDoesNotRemoveAnotherLeadersAddress() throws Exception {
+        publishMember(n1, n1.grant(LONG_TTL, CALL), "demoted", "stopped");
+        acquireLeaderKey(n2, name2);
         put(n1, "status", "{'optime':2}", Expect.anything());
         assertThat(server.get(lock).path("subsets").toString()).contains("10.1.0.2");
     }
 
     @Test
-    void patronisLockLastsItsTtlFromTheFirstLookAndWakesAtItsEnd() throws Exception {
+    void patronisLockExpiresOneTtlAfterItIsFirstReadAndNotifiesWatchers() throws Exception {
         create("", "'leader':'other','ttl':'2','renewTime':'2001-01-01T00:00:00+00:00'");
         long began = System.nanoTime();
         n2.watch(Set.of(leader), hints::incrementAndGet);
@@ -99,8 +103,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
 
     @ParameterizedTest
     @ValueSource(strings = {"'note':'x'", "'leader':null", "'renewTime':'now'", "'pgregent.org/leader':null"})
-    void aLockThatAnOperatorTouchedIsRenewed(String annotation) throws Exception {
-        Lease lease = lead(n1, name1);
+    void aManuallyEditedLockIsStillRenewed(String annotation) throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
         annotate(lock, annotation);
         assertThat(read(n2, leader)).isPresent();
         assertThat(read(n1, leader).orElseThrow().leaseId()).contains(lease.id());
@@ -109,8 +113,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void aLockThatPatroniTookEndsTheLease() throws Exception {
-        Lease lease = lead(n1, name1);
+    void theLeaseIsLostWhenPatroniTakesTheLock() throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
         annotate(lock, "'leader':'other','renewTime':'later'");
         assertThat(n1.renew(lease, CALL)).isFalse();
         assertThat(read(n1, leader).orElseThrow().text()).isEqualTo("other");
@@ -120,8 +124,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
 
     @Test
     void aDeletedLockIsNotRenewedAndTheMemberKeepsItsLease() throws Exception {
-        Lease lease = lead(n1, name1);
-        publish(n1, lease, "primary", "running");
+        Lease lease = acquireLeaderKey(n1, name1);
+        publishMember(n1, lease, "primary", "running");
         server.call("DELETE", lock, "");
         for (int i = 0; i < 2; i++) {
             assertThatThrownBy(() -> n1.renew(lease, CALL)).hasMessageContaining("was deleted");
@@ -132,8 +136,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void onlyTheDeathOfTheHoldersContainerEndsTheLockAtOnce() throws Exception {
-        publish(n1, lead(n1, name1), "primary", "running");
+    void onlyACrashOfTheHoldersContainerExpiresTheLockImmediately() throws Exception {
+        publishMember(n1, acquireLeaderKey(n1, name1), "primary", "running");
         String mark = Files.readString(terminationLog(name1)).strip();
         terminate("pgregent container " + Stamp.random(), 137);
         assertThat(read(n2, leader)).as("a former container").isPresent();
@@ -148,7 +152,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
 
         awaitHint();
         assertThat(read(n2, member1)).isEmpty();
-        lead(n2, name2);
+        acquireLeaderKey(n2, name2);
     }
 
     private void terminate(String message, int code) throws Exception {
@@ -160,26 +164,26 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void aPodDeletedByForceKeepsItsLockAndDoesNotSpeakForTheNewPod() throws Exception {
-        Lease lease = lead(n1, name1);
-        publish(n1, lease, "primary", "running");
+    void aForceDeletedPodKeepsItsLockButCannotUpdateItsReplacement() throws Exception {
+        Lease lease = acquireLeaderKey(n1, name1);
+        publishMember(n1, lease, "primary", "running");
         server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
         assertThat(read(n2, leader)).isPresent();
         server.addPod(name1, "10.1.0.9", labels);
 
-        assertThatThrownBy(() -> publish(n1, lease, "primary", "stopping"))
+        assertThatThrownBy(() -> publishMember(n1, lease, "primary", "stopping"))
                 .hasMessageContaining("a new pod has its name");
         assertThat(object("pods/" + name1).labels()).isEqualTo(labels);
         assertThat(n1.delete(leader, Expect.heldBy(lease), CALL).written()).isTrue();
-        assertThatThrownBy(() -> lead(n1, name1)).hasMessageContaining("a new pod has its name");
+        assertThatThrownBy(() -> acquireLeaderKey(n1, name1)).hasMessageContaining("a new pod has its name");
     }
 
     @Test
-    void anAgentThatTheOthersCannotSeeIsToldWhy() {
-        assertThatThrownBy(() -> lead(connect("absent", Map.of()), "absent"))
+    void reportsAMissingPodOrMissingLabels() {
+        assertThatThrownBy(() -> acquireLeaderKey(connect("absent", Map.of()), "absent"))
                 .hasMessageContaining("there is no pod 'absent'");
-        assertThatThrownBy(() -> lead(connect(name1, Map.of("scope_label", "version")), name1))
-                .hasMessageContaining("give it {app=db, version=" + scope);
+        assertThatThrownBy(() -> acquireLeaderKey(connect(name1, Map.of("scope_label", "version")), name1))
+                .hasMessageContaining("add the labels {app=db, version=" + scope);
     }
 
     @Test
@@ -203,21 +207,21 @@ class KubernetesLayoutIT extends KubernetesFaults {
         assertThat(labelsAs(dcs, "replica", "starting")).isEmpty();
         assertThat(labelsAs(dcs, "replica", "running")).isEqualTo(Map.of("r", "standby", "t", "replica"));
         assertThat(labelsAs(dcs, "primary", "running")).as("without the lock").isEmpty();
-        lead(dcs, name1);
+        acquireLeaderKey(dcs, name1);
         assertThat(labelsAs(dcs, "primary", "running")).isEqualTo(Map.of("r", "master", "t", "primary"));
         assertThat(labelsAs(dcs, "standby_leader", "running")).isEqualTo(Map.of("r", "head", "t", "primary"));
         assertThat(labelsAs(dcs, "demoted", "stopped")).isEmpty();
     }
 
     private Map<String, String> labelsAs(Dcs dcs, String role, String state) throws Exception {
-        publish(dcs, dcs.grant(LASTING, CALL), role, state);
+        publishMember(dcs, dcs.grant(LONG_TTL, CALL), role, state);
         Map<String, String> found = object("pods/" + name1).labels();
         found.keySet().removeAll(labels.keySet());
         return found;
     }
 
     @Test
-    void aMemberGoesWithItsLeaseUnlessPatroniWroteItOrTheServerWasAway() throws Exception {
+    void aMemberKeyExpiresUnlessPatroniWroteItOrTheApiServerWasUnavailable() throws Exception {
         String member2 = base + "/members/" + name2;
         annotate("pods/" + name1, "'status':'{}'");
         Duration ttl = Duration.ofSeconds(4);
@@ -241,14 +245,14 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     private void failOneRead() {
-        front.answer("GET.*", 408, "{}");
+        faultProxy.respondOnce("GET.*", 408, "{}");
         assertThatThrownBy(() -> read(n1, leader)).isInstanceOf(DcsUnavailableException.class);
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aNewPodTakesOverALivingLockOnlyOnTheSameVolume(boolean same) throws Exception {
-        lead(n1, name1);
+    void aNewPodTakesOverAnUnexpiredLockOnlyOnTheSameVolume(boolean same) throws Exception {
+        acquireLeaderKey(n1, name1);
         server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
         server.addPod(name1, "10.1.0.9", labels);
         if (!same) {
@@ -256,7 +260,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
         }
         Dcs next = connect(name1, Map.of());
         Expect seen = Expect.at(read(next, leader).orElseThrow().version());
-        assertThat(next.put(leader, bytes(name1), seen, Optional.of(next.grant(LASTING, CALL)), CALL)
+        assertThat(next.put(leader, bytes(name1), seen, Optional.of(next.grant(LONG_TTL, CALL)), CALL)
                         .written())
                 .isEqualTo(same);
     }
@@ -272,7 +276,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void aVersionFollowsItsOwnKeyAlsoIfPatroniWritesIt() throws Exception {
+    void versionsArePerKeyEvenIfPatroniWritesTheObject() throws Exception {
         Version config = ((WriteResult.Written) put(n1, "config", "{}", Expect.absent())).version();
         annotate(lock + "-config", "'history':'[]'");
         assertThat(read(n1, base + "/config").orElseThrow().version()).isEqualTo(config);
@@ -292,12 +296,13 @@ class KubernetesLayoutIT extends KubernetesFaults {
     }
 
     @Test
-    void endpointsThatPatroniMadeAreSpared() throws Exception {
+    void endpointsCreatedByPatroniAreProtectedFromCleanup() throws Exception {
         create("", "'optime':'1'");
         create("-sync", "'leader':'other'");
         n1.watch(Set.of(leader), hints::incrementAndGet);
         ApiServer.await(
-                "the annotation", () -> object(lock + "-sync").annotations().containsKey(PatroniLayout.SPARED));
+                "the annotation",
+                () -> object(lock + "-sync").annotations().containsKey(PatroniLayout.KEEP_ENDPOINTS_ANNOTATION));
         assertThat(object(lock).annotations()).containsOnlyKeys("optime");
     }
 }

@@ -33,7 +33,7 @@ class KubernetesSettingsTest {
                 .hasMessageContainingAll(
                         "labels has 'app'; write a map",
                         "role_label has 'a,b'",
-                        "bypass_api_service has 'maybe'",
+                        "bypass_api_service is 'maybe'",
                         "ports has '[5432]'",
                         "retriable_http_codes has '409'");
     }
@@ -53,9 +53,9 @@ class KubernetesSettingsTest {
     }
 
     @Test
-    void aBrokenKubeconfigIsNotQuoted() {
+    void aParseErrorDoesNotRevealTheKubeconfigContent() {
         assertThatThrownBy(() -> access("users: [{token: hunter2", Map.of()))
-                .hasMessageContaining("is no YAML")
+                .hasMessageContaining("is not valid YAML")
                 .rootCause()
                 .hasMessageNotContaining("hunter2");
     }

@@ -5,74 +5,96 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * A connection to a consensus store.
+ * A connection to a distributed configuration store (DCS). Implementations must be thread-safe.
  *
- * <p>Every call may be made from any thread, blocks no longer than its {@code timeout} (plus a scheduling delay), and repeats a
- * request only within that time and if it cannot take effect twice: the caller owns the deadline.
- * An expected outcome is a value; an exception says what the caller may
- * conclude: {@link DcsUnavailableException} it did not happen, {@link DcsIndeterminateException} it may have happened or
- * may still happen, {@link DcsRefusedException} it will never work like this. An interrupt of the calling thread ends the
- * call with {@link DcsIndeterminateException} and leaves the interrupt flag set.
+ * <p>A call blocks no longer than its {@code timeout}, plus scheduling delay. It may retry a request only within that
+ * time, and only if the request cannot take effect twice. Expected outcomes, such as a write conflict, are return
+ * values. The type of an exception states whether the call took effect: {@link DcsUnavailableException} (it did not),
+ * {@link DcsIndeterminateException} (it may have, or still may) or {@link DcsRefusedException} (retrying cannot help).
+ * If the calling thread is interrupted, the call throws {@link DcsIndeterminateException} and leaves the interrupt flag
+ * set.
  *
- * <p>Keys are absolute, slash-separated paths without a trailing slash, such as {@code /service/main/leader}.
+ * <p>Keys are absolute, slash-separated paths without a trailing slash, such as {@code /service/main/leader}. A key may
+ * have both a value and keys below it. Values are arbitrary bytes and may be empty.
  */
 public interface Dcs extends AutoCloseable {
 
     /**
-     * Reads all keys below the prefix. Nothing returned is older than this call; different keys may stem from different
-     * moments, hence versions guard every write.
+     * Reads all keys below the prefix, at any depth. The result reflects every write that was committed before this
+     * call. It need not be an atomic snapshot, so callers make their writes conditional with {@link Expect}.
      *
-     * @param prefix a path without a trailing slash; the key equal to it is not part of the answer
+     * @param prefix a path without a trailing slash; a key equal to the prefix is not returned
      */
     DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException;
 
     /**
-     * Writes if the key is as expected. A conflict is an answer, not an error.
+     * Writes the key if the precondition holds, and returns {@link WriteResult.Conflict} otherwise. Every write creates
+     * a new version, even if the value is unchanged.
      *
-     * <p>With a lease the key hangs on that lease afterwards and goes when the lease goes, whatever it hung on before;
-     * without one it stays until deleted. If the lease is gone the answer is {@link WriteResult.LeaseGone} and nothing was
-     * written.
+     * <p>If a lease is given, the key is attached to it, in place of any previous lease, and is deleted when the lease
+     * expires or is revoked. If that has already happened, nothing is written and the result is
+     * {@link WriteResult.LeaseGone} (a conflict is also allowed if the precondition fails too). Without a lease, the key is
+     * detached from any previous lease and remains until it is deleted.
+     *
+     * @throws DcsRefusedException if the value is too large for the DCS; nothing is written
      */
     WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException;
 
-    /** Deletes if the key is as expected. Deleting an absent key with {@link Expect#anything()} is {@code Written}. */
+    /**
+     * Deletes the key if the precondition holds, and returns {@link WriteResult.Conflict} otherwise. Deleting an absent
+     * key with {@link Expect#anything()} returns {@link WriteResult.Written}.
+     */
     WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException;
 
     /**
-     * A lease for this process. It never ends before its ttl less its slack have passed, counted from before this call (or the latest
-     * confirmed renewal) was made; it may end later. A back end that can take up the lease of this node's former process returns that one,
-     * with the ttl it has, even if another was asked for; so the keys may already be there. Only this call does so: reading and watching
-     * keep no former lease alive.
+     * Grants a lease with at least the requested ttl. The lease must not expire before {@link Lease#safeTtl()} has
+     * elapsed since the start of this call or of the last successful renewal. It may expire later.
      *
-     * <p>A lease that was granted before keeps its keys until it expires or is revoked, so that the caller can move them. It need not be
-     * renewable after this call has succeeded, but it is if this call fails.
+     * <p>An implementation may instead resume the lease of this node's previous process. It then returns that lease
+     * with its original ttl, and keys may already be attached to it. No other method may resume or extend the previous
+     * process's lease.
      *
-     * @throws DcsRefusedException if the store cannot grant what is asked; the message names the setting to change
+     * <p>A lease granted earlier keeps its keys until it expires or is revoked, so that the caller can move them to the
+     * new lease. The earlier lease must remain renewable if this call fails, but need not if it succeeds.
+     *
+     * @throws DcsRefusedException if the DCS cannot grant such a lease; the message names the setting to change
      */
     Lease grant(Duration ttl, Duration timeout) throws DcsException;
 
     /**
-     * True once the store has committed the renewal: a server cut off from its quorum must not confirm it. False: the
-     * lease is gone for good, and with it the keys that hung on it.
+     * Renews the lease. A server that has lost its quorum must not confirm a renewal; the call must throw instead.
+     *
+     * @return true if the DCS has committed the renewal; false if the lease has expired or was revoked, which is final
+     *     and means that its keys are deleted
      */
     boolean renew(Lease lease, Duration timeout) throws DcsException;
 
-    /** Ends the lease and its keys now. Revoking a lease that is gone is no error. */
+    /** Revokes the lease and deletes its keys before returning. Does nothing if the lease no longer exists. */
     void revoke(Lease lease, Duration timeout) throws DcsException;
 
     /**
-     * Calls {@code hint} after one of the keys may have changed, appeared or gone. The hint may come twice, late, without a
-     * change, or never; on any thread; it must not block. After a disturbance of the connection it comes at least once.
+     * Starts watching the keys, without waiting for the DCS. Changes made before the watch has become active may be
+     * missed.
+     *
+     * <p>While the watch is active and the DCS is reachable, {@code hint} must be called after a watched key is
+     * created, written or deleted, including deletion with its lease. It must also be called at least once after the
+     * connection was lost, and the watch must resume by itself. Calls may be late, duplicated, spurious, or merged for
+     * several changes, so the caller has to read the keys.
+     *
+     * @param hint the change callback; it may run on any thread and must not block
      */
     Watch watch(Set<String> keys, Runnable hint);
 
-    /** The store's list of services, if it has one and its configuration asks for this node to be on it. */
+    /** Returns the service registry, if the DCS has one and service registration is enabled in the configuration. */
     default Optional<ServiceRegistry> services() {
         return Optional.empty();
     }
 
-    /** Ends the connection, idempotently and within a few seconds. Leases are left to run out unless revoked before. */
+    /**
+     * Closes the connection within a few seconds, even if the DCS does not respond. Idempotent. Leases are not revoked
+     * and expire normally. Later reads, writes and lease requests throw {@link DcsException}.
+     */
     @Override
     void close();
 }

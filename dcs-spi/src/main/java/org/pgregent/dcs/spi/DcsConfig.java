@@ -7,13 +7,14 @@ import java.time.Duration;
 import java.util.Map;
 
 /**
- * What a provider gets to open a connection.
+ * The configuration from which a {@link DcsProvider} opens a connection.
  *
- * @param section the name of the configuration section, for messages
- * @param settings the section's content as read from YAML: maps, lists, strings, numbers, booleans
+ * @param section the name of the configuration section, for use in error messages
+ * @param settings the content of the section as parsed from YAML: maps, lists, strings, numbers and booleans
  * @param nodeName the unique name of this node
- * @param stateDir a private folder (mode 0700) the provider may keep small files in, kept across restarts of the agent
- * @param ttl the lease time the caller is going to ask for
+ * @param stateDir a private directory (mode 0700) in which the provider may keep small files across restarts of the
+ *     agent
+ * @param ttl the lease ttl that the caller will request
  */
 public record DcsConfig(String section, Map<String, Object> settings, String nodeName, Path stateDir, Duration ttl) {
 

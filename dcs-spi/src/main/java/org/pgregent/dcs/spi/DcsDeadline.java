@@ -4,10 +4,10 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * For back ends: the moment at which a call to the store has to end, shared by all requests of that call.
+ * The deadline of one {@link Dcs} call. Implementations use it to share the call's timeout among several requests.
  *
- * @param endNanos on the clock of {@link System#nanoTime}
- * @param timeout the whole time that the call was given, for messages
+ * @param endNanos the deadline as a {@link System#nanoTime} value
+ * @param timeout the total timeout of the call, for use in error messages
  */
 public record DcsDeadline(long endNanos, Duration timeout) {
 
@@ -15,7 +15,7 @@ public record DcsDeadline(long endNanos, Duration timeout) {
         return new DcsDeadline(System.nanoTime() + timeout.toNanos(), timeout);
     }
 
-    /** Negative after the deadline. */
+    /** Returns the nanoseconds until the deadline; the value is negative once the deadline has passed. */
     public long leftNanos() {
         return endNanos - System.nanoTime();
     }
@@ -24,18 +24,18 @@ public record DcsDeadline(long endNanos, Duration timeout) {
         return leftNanos() <= 0;
     }
 
-    /** Sleeps that long, but not beyond the deadline. An interrupt ends it as {@link #interrupted} says. */
-    public void sleep(long nanos, String store) throws DcsIndeterminateException {
+    /** Sleeps for the given time, but not past the deadline. Throws if the thread is interrupted. */
+    public void sleep(long nanos, String dcsName) throws DcsIndeterminateException {
         try {
             TimeUnit.NANOSECONDS.sleep(Math.max(0, Math.min(nanos, leftNanos())));
         } catch (InterruptedException e) {
-            throw interrupted(e, store);
+            throw interrupted(e, dcsName);
         }
     }
 
-    /** Sets the thread's interrupt flag again, and returns the exception for an interrupted call to the named store. */
-    public static DcsIndeterminateException interrupted(InterruptedException e, String store) {
+    /** Restores the thread's interrupt flag and returns the exception to throw for an interrupted DCS call. */
+    public static DcsIndeterminateException interrupted(InterruptedException e, String dcsName) {
         Thread.currentThread().interrupt();
-        return new DcsIndeterminateException("interrupted while waiting for " + store, e);
+        return new DcsIndeterminateException("interrupted while waiting for " + dcsName, e);
     }
 }

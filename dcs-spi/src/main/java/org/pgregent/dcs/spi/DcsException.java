@@ -2,7 +2,7 @@ package org.pgregent.dcs.spi;
 
 import org.jspecify.annotations.Nullable;
 
-/** Something went wrong with the store; the subclass says what the caller may conclude. */
+/** A failed DCS call. The subclass states whether the call may have taken effect and whether a retry can succeed. */
 public abstract sealed class DcsException extends Exception
         permits DcsUnavailableException, DcsIndeterminateException, DcsRefusedException {
 

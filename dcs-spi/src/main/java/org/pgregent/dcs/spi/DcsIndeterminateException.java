@@ -1,6 +1,9 @@
 package org.pgregent.dcs.spi;
 
-/** The call may have had its effect, or may have it later. Only a fresh read tells. */
+/**
+ * Thrown if the outcome of a call is unknown: it may have taken effect, or may still do so. The caller must read to
+ * find out.
+ */
 public final class DcsIndeterminateException extends DcsException {
 
     private static final long serialVersionUID = 1L;

@@ -4,49 +4,49 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Set;
 
-/** The door to a kind of store; found by {@link java.util.ServiceLoader}, hence with a public constructor without arguments. */
+/** The entry point of a DCS plug-in. {@link java.util.ServiceLoader} needs a public no-argument constructor. */
 public interface DcsProvider {
 
-    /** Short, lower case and unique on the class path, such as {@code zookeeper}. */
+    /** Returns the provider's name, such as {@code zookeeper}: short, lower case and unique on the class path. */
     String name();
 
-    /** The top-level sections of the configuration this provider answers for; the first one is the usual. */
+    /** Returns the top-level configuration sections that select this provider, with the preferred name first. */
     default Set<String> sections() {
         return Set.of(name());
     }
 
     /**
-     * The values that this store takes for keys that its section lacks: texts, numbers and booleans by the key's name. The store
-     * applies them itself; the agent only shows them, for the keys that its schema knows.
+     * Returns the default values (strings, numbers and booleans) of the provider's settings, by key. The provider must
+     * apply them itself; the agent only displays them, and only for keys in its configuration schema.
      */
     default Map<String, Object> defaults() {
         return Map.of();
     }
 
-    /** Below this ttl the store cannot keep a lease reliably. */
+    /** Returns the smallest ttl for which this DCS can keep a lease reliably. */
     Duration shortestTtl();
 
     /**
-     * Opens a connection without waiting for the store to answer; the first call does that.
+     * Opens a connection without waiting for the DCS. If the DCS is unreachable, calls on the connection fail, not this
+     * method.
      *
-     * @throws DcsRefusedException if the configuration can never work; the message names key, value and remedy, one problem a
-     *     line
+     * @throws DcsRefusedException if the configuration is invalid; the message has one line per problem, with key,
+     *     value and remedy
      */
     Dcs connect(DcsConfig config) throws DcsException;
 
     /**
-     * For a client that is no member, such as regentctl: as {@link #connect}, but starts no server
-     * and leaves this node's lease alone.
+     * Opens a connection for a client that is not a cluster member, such as regentctl. Unlike {@link #connect}, it must
+     * not start an embedded server or affect this node's lease.
      */
     default Dcs visit(DcsConfig config) throws DcsException {
         return connect(config);
     }
 
     /**
-     * Checks whether the configuration can work, as far as its text and the files it names tell. Starts no
-     * server and does not wait for the store.
+     * Validates the settings and the files that they refer to, without starting a server or waiting for the DCS.
      *
-     * @throws DcsRefusedException as {@link #connect}
+     * @throws DcsRefusedException if the configuration is invalid, as for {@link #connect}
      */
     default void check(DcsConfig config) throws DcsException {
         connect(config).close();

@@ -1,6 +1,6 @@
 package org.pgregent.dcs.spi;
 
-/** The store will answer like this every time: wrong credentials, a wrong setting, a value too large. Trying again is no use. */
+/** Thrown for a failure that a retry cannot fix, such as wrong credentials, a bad setting or an oversized value. */
 public final class DcsRefusedException extends DcsException {
 
     private static final long serialVersionUID = 1L;

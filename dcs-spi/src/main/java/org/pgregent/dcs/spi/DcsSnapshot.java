@@ -8,12 +8,14 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** What a read returned: absolute keys and their states, in the order of the keys. */
+/** The result of {@link Dcs#readAll}: the entries by absolute key, sorted by key. */
 public record DcsSnapshot(SortedMap<String, Entry> entries) {
 
     /**
-     * @param value never changed after construction; do not write into it
-     * @param leaseId the id of the lease the key hangs on, if any
+     * The value, version and lease of one key.
+     *
+     * @param value the key's value; the array is not copied and must not be modified
+     * @param leaseId the ID of the lease to which the key is attached, if any
      */
     public record Entry(byte[] value, Version version, Optional<String> leaseId) {
         public Entry {

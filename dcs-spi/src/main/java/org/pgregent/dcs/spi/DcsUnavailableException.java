@@ -1,6 +1,9 @@
 package org.pgregent.dcs.spi;
 
-/** The call had no effect and never will: the store could not be reached, or it answered that it did nothing. */
+/**
+ * Thrown if a call had no effect and never will: the DCS was unreachable or reported that it did nothing. Retrying is
+ * safe.
+ */
 public final class DcsUnavailableException extends DcsException {
 
     private static final long serialVersionUID = 1L;

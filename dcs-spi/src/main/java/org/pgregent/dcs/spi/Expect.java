@@ -2,16 +2,17 @@ package org.pgregent.dcs.spi;
 
 import static java.util.Objects.requireNonNull;
 
-/** What a key must be like for a write to happen. */
+/** The precondition of a write or delete. If it does not hold, the result is {@link WriteResult.Conflict}. */
 public sealed interface Expect {
 
-    /** The key does not exist. */
+    /** Requires that the key does not exist. */
     record Absent() implements Expect {}
 
     /**
-     * The key is in exactly this state. For keys that do not hang on a lease: one that does may come back with a version it
-     * had before, so it is guarded by {@link HeldBy}. The one use on a key with a lease is to move this node's own key from the
-     * lease of its former process to the present one; a back end must then compare more than a count that starts anew.
+     * Requires that the key exists and has this version. For a key attached to a lease, prefer {@link HeldBy}, because
+     * a deleted and recreated key may get an old version again. The one exception is a node that moves its own key to a
+     * new lease after a restart or ttl change. So that this cannot overwrite another node's key, implementations must
+     * not use a plain counter that restarts with each recreated key as the version.
      */
     record At(Version version) implements Expect {
         public At {
@@ -19,14 +20,18 @@ public sealed interface Expect {
         }
     }
 
-    /** The key exists and hangs on this lease, and the lease has not ended. */
+    /**
+     * Requires that the key exists and is attached to this lease. If the lease has expired or was revoked, the result
+     * is {@link WriteResult.Conflict}; {@link WriteResult.LeaseGone} refers only to the lease argument of
+     * {@link Dcs#put}.
+     */
     record HeldBy(Lease lease) implements Expect {
         public HeldBy {
             requireNonNull(lease, "lease");
         }
     }
 
-    /** No matter what is there. */
+    /** No precondition: the write or delete applies whether or not the key exists. */
     record Anything() implements Expect {}
 
     static Expect absent() {

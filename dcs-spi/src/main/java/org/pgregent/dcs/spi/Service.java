@@ -7,14 +7,14 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * What others may look up by name and tag.
+ * An entry in a {@link ServiceRegistry}, which clients can discover by name and tag.
  *
- * @param id unique among all services of the store
- * @param name what it is looked up by; several may share it
- * @param host where it is reached
- * @param tags in this order; the store's configuration may put more before them
- * @param check asked with GET by the store: an answer of 2xx means that the service is well
- * @param forgottenAfter not well for this long, it is no longer listed
+ * @param id the identifier, unique within the registry
+ * @param name the name that clients search for; several services may share it
+ * @param host the host to which clients connect
+ * @param tags the tags, in order; the DCS plug-in may prepend tags from its configuration
+ * @param check the health check URL, which the DCS polls with GET; a 2xx status means healthy
+ * @param forgottenAfter how long the health check may fail before the DCS deregisters the service
  */
 public record Service(
         String id, String name, String host, int port, List<String> tags, URI check, Duration forgottenAfter) {

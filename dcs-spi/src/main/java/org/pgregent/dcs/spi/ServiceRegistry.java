@@ -3,14 +3,14 @@ package org.pgregent.dcs.spi;
 import java.time.Duration;
 
 /**
- * A list of services that some stores keep beside their keys, for clients that want to find one. Nothing is decided on it. The rules
- * of {@link Dcs} for timeouts, threads and exceptions hold here too.
+ * The service discovery catalog that some DCSs, such as Consul, offer to clients. No HA decision depends on it. The
+ * rules of {@link Dcs} for timeouts, threads and exceptions also apply here.
  */
 public interface ServiceRegistry {
 
-    /** Lists the service, in place of whatever had its id. */
+    /** Registers the service, replacing any service with the same ID. */
     void register(Service service, Duration timeout) throws DcsException;
 
-    /** Lists it no longer. One that is not listed is no error. */
+    /** Removes the service with this ID. Does nothing if no such service is registered. */
     void deregister(String id, Duration timeout) throws DcsException;
 }

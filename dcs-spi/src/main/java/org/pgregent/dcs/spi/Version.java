@@ -3,8 +3,8 @@ package org.pgregent.dcs.spi;
 import static java.util.Objects.requireNonNull;
 
 /**
- * One state of one key. Opaque: only good for being compared for equality and handed back in {@link Expect#at}. Two states
- * of a key that does not hang on a lease never share a version, not even if it was deleted in between.
+ * The opaque version of a key, which can only be compared for equality or passed to {@link Expect#at}. A key that is
+ * not attached to a lease never repeats a version, even if it is deleted and recreated.
  */
 public record Version(String token) {
 

@@ -1,6 +1,9 @@
 package org.pgregent.dcs.spi;
 
-/** A running {@link Dcs#watch}. After {@code close} no new hint begins; one under way may still end. */
+/**
+ * The handle of a {@link Dcs#watch}. After {@code close}, which is idempotent, no new callback starts; a running one
+ * may finish.
+ */
 public interface Watch extends AutoCloseable {
 
     @Override

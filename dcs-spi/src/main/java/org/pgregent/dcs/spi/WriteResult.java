@@ -4,24 +4,30 @@ import static java.util.Objects.requireNonNull;
 
 import java.util.Optional;
 
-/** How a conditional write ended. */
+/** The result of a conditional write or delete. */
 public sealed interface WriteResult {
 
-    /** It is committed; {@code version} is the new state, or the last one in case of a delete. */
+    /**
+     * The change was committed. After a write, {@code version} is the key's new version. After a delete with
+     * {@link Expect#at}, it is the deleted version; after other deletes, callers must not rely on it.
+     */
     record Written(Version version) implements WriteResult {
         public Written {
             requireNonNull(version, "version");
         }
     }
 
-    /** The key was not as expected and is untouched; {@code current} is what it was, if it exists and that is known. */
+    /**
+     * The precondition did not hold and the key is unchanged. {@code current} is the key's current version, or empty if
+     * the key does not exist or its version could not be read.
+     */
     record Conflict(Optional<Version> current) implements WriteResult {
         public Conflict {
             requireNonNull(current, "current");
         }
     }
 
-    /** The lease given has ended; nothing was written. */
+    /** The lease to which {@link Dcs#put} was to attach the key has expired or was revoked. Nothing was written. */
     record LeaseGone() implements WriteResult {}
 
     default boolean written() {

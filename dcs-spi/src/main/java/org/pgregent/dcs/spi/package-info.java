@@ -1,9 +1,10 @@
 /**
- * What pgregent asks of a consensus store: versioned keys, leases that keys hang on, and hints that something changed.
+ * The service provider interface for a distributed configuration store (DCS): versioned keys, leases and change
+ * notifications.
  *
- * <p>A back end knows keys, versions and leases; what they mean is not its business. To write one, implement {@link
- * org.pgregent.dcs.spi.DcsProvider}, name it in {@code META-INF/services}, and let {@code DcsContract} of this module's
- * tests jar try it against your server.
+ * <p>An implementation handles keys, versions and leases without interpreting them. To write one, implement
+ * {@link org.pgregent.dcs.spi.DcsProvider}, register it in {@code META-INF/services}, and test it against a real server
+ * by extending {@code org.pgregent.dcs.testkit.DcsContract}.
  */
 @NullMarked
 package org.pgregent.dcs.spi;

@@ -14,8 +14,8 @@ import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
 /**
- * All keys below one node of servers that are shared with others. ZooKeeper's client could do so itself, but would not make that
- * node, and without it nothing can be written.
+ * Prefixes all keys with a chroot path, for an ensemble that is shared with other applications. The chroot support of
+ * ZooKeeper's client is not used because it does not create the chroot node, without which every write fails.
  */
 final class ChrootedDcs implements Dcs {
 

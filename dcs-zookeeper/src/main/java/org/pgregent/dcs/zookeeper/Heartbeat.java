@@ -13,8 +13,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The light reads that keep a session touched (see {@link Touches}); with them the watch over a server that does not answer any
- * more, and over a holder that does not renew any more.
+ * Keeps a ZooKeeper session alive with frequent cheap reads (see {@link SessionLivenessProof}). It also switches
+ * servers when one stops responding, and disconnects if the agent stops renewing, so that the session expires.
  */
 final class Heartbeat {
 
@@ -22,21 +22,21 @@ final class Heartbeat {
 
     private final Session session;
     private final Duration interval;
-    private final Duration forward;
-    private final Duration answerLimit;
-    private final Touches touches;
+    private final Duration forwardDelay;
+    private final Duration responseTimeout;
+    private final SessionLivenessProof livenessProof;
     private final ScheduledExecutorService thread;
     private volatile boolean leased;
-    private volatile long wantedNanos;
+    private volatile long renewedNanos;
     private volatile boolean unanswered;
     private volatile long unansweredSinceNanos;
 
     Heartbeat(Session session, ZooKeeperSettings settings) {
         this.session = session;
-        this.interval = Touches.interval(settings.tick());
-        this.forward = Touches.forward(settings.tick());
-        this.answerLimit = settings.answerLimit(session.ttl());
-        this.touches = new Touches(settings.tick());
+        this.interval = SessionLivenessProof.interval(settings.tick());
+        this.forwardDelay = SessionLivenessProof.forwardDelay(settings.tick());
+        this.responseTimeout = settings.responseTimeout(session.ttl());
+        this.livenessProof = new SessionLivenessProof(settings.tick());
         this.thread = Executors.newSingleThreadScheduledExecutor(task -> {
             Thread daemon = new Thread(task, "zookeeper-touch");
             daemon.setDaemon(true);
@@ -46,43 +46,48 @@ final class Heartbeat {
 
     void start() {
         thread.scheduleWithFixedDelay(
-                new Lasting(this::beat), interval.toNanos(), interval.toNanos(), TimeUnit.NANOSECONDS);
+                new ResilientTask(this::beat), interval.toNanos(), interval.toNanos(), TimeUnit.NANOSECONDS);
     }
 
     void stop() {
         thread.shutdown();
     }
 
-    /** The holder is alive and still wants the session. Once it is a lease, it has to hear so at least once per ttl. */
-    void wanted() {
-        wantedNanos = System.nanoTime();
+    /**
+     * Records that the agent has renewed its lease. From the first call on, the heartbeat disconnects, and so lets the
+     * session expire, if a whole ttl passes without another call.
+     */
+    void recordRenewal() {
+        renewedNanos = System.nanoTime();
         leased = true;
     }
 
-    /** Of the same session, over another client: what its holder has said still counts, and no more than that. */
-    void goOnFrom(Heartbeat former) {
-        wantedNanos = former.wantedNanos;
+    /** Copies the renewal time from the session's previous client, so that reconnecting does not extend the lease. */
+    void inheritRenewal(Heartbeat former) {
+        renewedNanos = former.renewedNanos;
         leased = former.leased;
     }
 
     void connectionChanged() {
-        touches.breakOff();
+        livenessProof.reset();
         unanswered = false;
     }
 
     /**
-     * Waits until a write would prove what {@link Touches} says; false at the deadline or without a connection. A slow server makes no
-     * unbroken chain of reads. Then one read that was sent during this call is enough, once it has had time to reach the leader.
+     * Waits until the ZooKeeper leader must have learned of a recent heartbeat, so that a write can confirm a lease
+     * renewal (see {@link SessionLivenessProof}). That is so once heartbeats have been answered without a gap for
+     * {@code forwardDelay}, or that long after the answer to a heartbeat sent during this call (a slow server always
+     * causes gaps). Returns false at the deadline or when disconnected.
      */
     boolean awaitProvable(DcsDeadline deadline) throws DcsException {
         long began = System.nanoTime();
         OptionalLong forwardedAt = OptionalLong.empty();
         while (!deadline.isOver() && session.isConnected()) {
-            if (forwardedAt.isEmpty() && touches.answeredSince(began)) {
-                forwardedAt = OptionalLong.of(System.nanoTime() + forward.toNanos());
+            if (forwardedAt.isEmpty() && livenessProof.answeredSince(began)) {
+                forwardedAt = OptionalLong.of(System.nanoTime() + forwardDelay.toNanos());
             }
             long now = System.nanoTime();
-            long left = touches.untilProofNanos(now);
+            long left = livenessProof.untilProofNanos(now);
             if (left <= 0 || forwardedAt.isPresent() && now - forwardedAt.getAsLong() >= 0) {
                 return true;
             }
@@ -93,12 +98,15 @@ final class Heartbeat {
 
     private void beat() {
         long now = System.nanoTime();
-        if (leased && now - wantedNanos > session.ttl().toNanos()) {
-            LOG.warn("session {} was not renewed for {}: it is left to run out", session.name(), session.ttl());
-            session.putDown();
+        if (leased && now - renewedNanos > session.ttl().toNanos()) {
+            LOG.warn(
+                    "ZooKeeper session {} was not renewed for {} s; disconnecting so that it expires",
+                    session.name(),
+                    session.ttl().toMillis() / 1000.0);
+            session.detach();
         } else if (session.isConnected()) {
-            if (unanswered && now - unansweredSinceNanos > answerLimit.toNanos()) {
-                leaveServer();
+            if (unanswered && now - unansweredSinceNanos > responseTimeout.toNanos()) {
+                switchServer();
             } else {
                 touch(now);
             }
@@ -107,13 +115,15 @@ final class Heartbeat {
         }
     }
 
-    private void leaveServer() {
-        LOG.warn("no answer from the ZooKeeper server for {}: looking for another", answerLimit);
+    private void switchServer() {
+        LOG.warn(
+                "The ZooKeeper server did not answer within {} s; trying the next server",
+                responseTimeout.toMillis() / 1000.0);
         unanswered = false;
         try {
             session.breakConnection();
         } catch (IOException e) {
-            LOG.warn("the connection could not be broken", e);
+            LOG.warn("Could not disconnect from the unresponsive ZooKeeper server; will retry", e);
         }
     }
 
@@ -129,7 +139,7 @@ final class Heartbeat {
                     boolean answered = event.getResultCode() == Code.OK.intValue()
                             || event.getResultCode() == Code.NOAUTH.intValue();
                     if (answered && session.isConnected() && connection == session.connectedSinceNanos()) {
-                        touches.answered(now, System.nanoTime());
+                        livenessProof.answered(now, System.nanoTime());
                         unanswered = false;
                     }
                 });

@@ -19,22 +19,19 @@ import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.WriteResult;
 
 /**
- * Conditional writes of one key: look at it, then write in a transaction that fails if it is no longer as seen. A transaction
- * that failed for that reason did nothing, so looking again is no retry of a write.
+ * Writes a key conditionally: reads the node, then commits a transaction that fails without effect if it has changed.
  *
- * <p>ZooKeeper compares the version of a node's data only, and that starts at 0 in each life of the node. So that a write meant
- * for one life never hits the next, each creation also writes the parent's data (the same bytes again), and each write checks
- * that the parent's version is the one seen before looking at the key: a node created in between by us shows there. Another
- * program that deletes and creates nodes without this habit is not noticed, if it does so within the moment between look and
- * write and reaches the same version.
+ * <p>ZooKeeper compares only the data version, which restarts at 0 when a node is recreated. So each create also
+ * increments the parent's version, and each write checks the parent version that it read before the key. If another
+ * program recreates the node between our read and write and reaches the same version, that goes undetected.
  */
 final class KeyWriter {
 
-    /** What was seen; a stat is null if there is no such node. */
-    private record Seen(Stat parent, byte[] parentData, Stat node) {
+    /** The state of a key and its parent as read before a write. A {@code Stat} is null if the node does not exist. */
+    private record NodeState(Stat parent, byte[] parentData, Stat node) {
 
         boolean isKey() {
-            return node != null && !Nodes.isFolder(node);
+            return node != null && !Nodes.isParentOnly(node);
         }
 
         Optional<Version> version() {
@@ -54,7 +51,7 @@ final class KeyWriter {
 
     WriteResult put(byte[] value, Expect expect, CreateMode mode) throws DcsException, SessionEndedException {
         while (true) {
-            Seen seen = look();
+            NodeState seen = readState();
             if (!isExpected(seen, expect)) {
                 return new WriteResult.Conflict(seen.version());
             }
@@ -67,7 +64,7 @@ final class KeyWriter {
 
     WriteResult delete(Expect expect) throws DcsException, SessionEndedException {
         while (true) {
-            Seen seen = look();
+            NodeState seen = readState();
             if (!isExpected(seen, expect)) {
                 return new WriteResult.Conflict(seen.version());
             }
@@ -80,8 +77,8 @@ final class KeyWriter {
         }
     }
 
-    /** The sync brings this server up to date first, or what another client wrote just now would look like a conflict. */
-    private Seen look() throws DcsException, SessionEndedException {
+    /** Reads the key and its parent after a ZooKeeper sync, since stale data would cause a false conflict. */
+    private NodeState readState() throws DcsException, SessionEndedException {
         session.awaitConnected(deadline);
         String parent = Nodes.parent(key);
         CompletableFuture<CuratorEvent> sync = session.send(
@@ -91,12 +88,12 @@ final class KeyWriter {
         session.read(Replies.await(deadline, sync));
         CuratorEvent parentSeen = Replies.await(deadline, parentData);
         boolean parentThere = exists(parent, parentSeen);
-        // Only now, see the class comment; Curator may hold a request back while the connection changes.
+        // Request the key only after the parent was read, because Curator may reorder requests during a reconnect.
         CuratorEvent nodeSeen = Replies.await(deadline, session.send((client, answer) -> client.checkExists()
                 .inBackground(answer)
                 .forPath(key)));
         boolean nodeThere = exists(key, nodeSeen);
-        return new Seen(
+        return new NodeState(
                 parentThere ? parentSeen.getStat() : null,
                 parentThere ? parentSeen.getData() : null,
                 nodeThere && parentThere ? nodeSeen.getStat() : null);
@@ -107,12 +104,12 @@ final class KeyWriter {
         return switch (code) {
             case OK -> true;
             case NONODE -> false;
-            case NOAUTH -> throw session.notAllowed(path);
-            default -> throw new DcsUnavailableException("ZooKeeper answers " + code + " on reading " + path);
+            case NOAUTH -> throw session.accessDenied(path);
+            default -> throw new DcsUnavailableException("ZooKeeper returned " + code + " when reading " + path);
         };
     }
 
-    private static boolean isExpected(Seen seen, Expect expect) {
+    private static boolean isExpected(NodeState seen, Expect expect) {
         if (expect instanceof Expect.Absent) {
             return !seen.isKey();
         }
@@ -126,8 +123,9 @@ final class KeyWriter {
         return true;
     }
 
-    private Plan planPut(Seen seen, byte[] value, CreateMode mode) throws DcsException, SessionEndedException {
-        Plan plan = new Plan(session.curator());
+    private TransactionBuilder planPut(NodeState seen, byte[] value, CreateMode mode)
+            throws DcsException, SessionEndedException {
+        TransactionBuilder plan = new TransactionBuilder(session.curator());
         String owner = mode == CreateMode.EPHEMERAL ? session.name() : "";
         if (seen.node != null && Nodes.owner(seen.node).orElse("").equals(owner)) {
             return plan.check(Nodes.parent(key), seen.parent.getVersion()).set(key, seen.node.getVersion(), value);
@@ -138,16 +136,16 @@ final class KeyWriter {
             plan.set(Nodes.parent(key), seen.parent.getVersion(), seen.parentData);
         }
         if (seen.node != null) {
-            // A node cannot change the session it hangs on.
-            // One transaction replaces it, so that no client sees it missing.
+            // A znode cannot change its owning session, so delete and recreate it, atomically in this transaction.
             plan.delete(key, seen.node.getVersion());
         }
-        // The answer to a creation within a transaction does not tell the new version, the answer to a set does.
+        // In a transaction, only setData returns the new version, so create the node empty and then set its value.
         return plan.create(key, mode).set(key, 0, value);
     }
 
-    private Plan planDelete(Seen seen) {
-        Plan plan = new Plan(session.curator()).check(Nodes.parent(key), seen.parent.getVersion());
+    private TransactionBuilder planDelete(NodeState seen) {
+        TransactionBuilder plan =
+                new TransactionBuilder(session.curator()).check(Nodes.parent(key), seen.parent.getVersion());
         return seen.node.getNumChildren() > 0
                 ? plan.set(key, seen.node.getVersion(), new byte[0])
                 : plan.delete(key, seen.node.getVersion());
@@ -171,11 +169,11 @@ final class KeyWriter {
         return missing;
     }
 
-    /** The new version (any, of a deletion); empty if another client was faster and nothing was written. */
-    private Optional<Version> write(Plan plan) throws DcsException, SessionEndedException {
+    /** Commits the transaction. Returns the key's new version (ignore it for a delete), or empty on a conflict. */
+    private Optional<Version> write(TransactionBuilder plan) throws DcsException, SessionEndedException {
         if (deadline.isOver()) {
-            throw new DcsUnavailableException("nothing was written to " + key + " within "
-                    + deadline.timeout().toMillis() + " ms");
+            throw new DcsUnavailableException(
+                    "could not write " + key + " within " + deadline.timeout().toMillis() + " ms");
         }
         CuratorEvent event = Replies.await(deadline, session.multi(plan.operations()));
         Code code = session.write(event, deadline);
@@ -183,18 +181,18 @@ final class KeyWriter {
             case OK -> Optional.of(lastVersion(event.getOpResults()));
             case BADVERSION, NONODE, NODEEXISTS -> Optional.empty();
             case NOTEMPTY -> nowNotEmpty();
-            case NOAUTH -> throw session.notAllowed(key);
+            case NOAUTH -> throw session.accessDenied(key);
             case NOCHILDRENFOREPHEMERALS ->
-                throw new DcsRefusedException(
-                        "ZooKeeper keeps nothing below " + Nodes.parent(key) + ", since that hangs on a lease");
-            default -> throw new DcsIndeterminateException("ZooKeeper answers " + code + " on writing " + key);
+                throw new DcsRefusedException("ZooKeeper cannot create a node under " + Nodes.parent(key)
+                        + ", because that node is ephemeral (attached to a lease)");
+            default -> throw new DcsIndeterminateException("ZooKeeper returned " + code + " when writing " + key);
         };
     }
 
     private Optional<Version> nowNotEmpty() throws DcsException, SessionEndedException {
-        Seen seen = look();
+        NodeState seen = readState();
         if (seen.node != null && seen.node.getNumChildren() > 0) {
-            throw new DcsRefusedException(key + " has keys below it; in ZooKeeper such a key cannot hang on a lease");
+            throw new DcsRefusedException(key + " has child nodes, so ZooKeeper cannot attach it to a lease");
         }
         return Optional.empty();
     }

@@ -9,8 +9,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.apache.zookeeper.client.HostProvider;
+import org.pgregent.dcs.spi.HostPort;
 
-/** The servers in the order they are to be tried, round and round. ZooKeeper's own provider shuffles them. */
+/** Provides the servers round-robin in the given order, whereas ZooKeeper's default provider shuffles them. */
 final class OrderedHosts implements HostProvider {
 
     private static final Duration CONNECT_MIN = Duration.ofSeconds(2);
@@ -23,7 +24,7 @@ final class OrderedHosts implements HostProvider {
     private int next;
     private int triedSinceConnected;
 
-    /** @param beforeConnect called with each server that is about to be tried, on ZooKeeper's thread for that */
+    /** {@code beforeConnect} runs before each connection attempt, on the ZooKeeper client's thread. */
     OrderedHosts(List<HostPort> hosts, Duration ttl, Consumer<HostPort> beforeConnect) {
         this.hosts = List.copyOf(hosts);
         this.ttl = ttl;
@@ -31,10 +32,10 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * ZooKeeper uses this only to divide the ttl into the time limit of one connection attempt. With the true number, one machine without
-     * power could take a third of the ttl, and a healthy primary would run out of time although other servers answer. A fixed limit would
-     * shut out a slow server for good. So an attempt gets a sixth of the ttl, as an answer does ({@link ZooKeeperSettings#answerLimit}).
-     * With the default timers that is half of {@code retry_timeout}, which leaves the other half for the next server.
+     * Returns an inflated server count, because ZooKeeper's client uses ttl divided by this count as its connect
+     * timeout. With the true count of three, one powered-off host could use up a third of the ttl and cost a healthy
+     * primary its lease. Reporting six gives each attempt a sixth of the ttl, by default half of {@code retry_timeout},
+     * which leaves the other half for the next server.
      */
     @Override
     public int size() {
@@ -42,7 +43,10 @@ final class OrderedHosts implements HostProvider {
         return hosts.size() == 1 ? 1 : Math.max(hosts.size(), attempts);
     }
 
-    /** Looks the name up anew each time, since addresses change. After a whole round it waits, or a dead ensemble would be stormed. */
+    /**
+     * Returns the next server, resolving its name each time because addresses can change. Whenever all servers have
+     * been tried without success, it sleeps first, to avoid flooding an ensemble that is down.
+     */
     @Override
     public InetSocketAddress next(long spinDelayMs) {
         HostPort host;
@@ -61,7 +65,6 @@ final class OrderedHosts implements HostProvider {
             }
         }
         beforeConnect.accept(host);
-        // While DNS is away, the last known address is used.
         return lastAddresses.merge(host, host.resolve(), (last, now) -> now.isUnresolved() ? last : now);
     }
 
@@ -70,13 +73,12 @@ final class OrderedHosts implements HostProvider {
         triedSinceConnected = 0;
     }
 
-    /** The list is fixed for the life of a connection. */
+    /** Ignores the update: the server list of a connection never changes. */
     @Override
     public boolean updateServerList(Collection<InetSocketAddress> servers, InetSocketAddress current) {
         return false;
     }
 
-    /** As ZooKeeper writes a list of servers. */
     @Override
     public String toString() {
         return String.join(",", hosts.stream().map(HostPort::toString).toList());

@@ -7,12 +7,11 @@ import java.util.concurrent.TimeoutException;
 import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 
-/** Waits for the replies of ZooKeeper's asynchronous client. */
 final class Replies {
 
     private Replies() {}
 
-    /** The value, or null at the deadline. */
+    /** Returns the result of the future, or null if the deadline passes first. */
     static <T> T await(DcsDeadline deadline, CompletableFuture<T> future) throws DcsIndeterminateException {
         try {
             return future.get(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS);
@@ -24,7 +23,7 @@ final class Replies {
             if (e.getCause() instanceof IllegalArgumentException wrongKey) {
                 throw wrongKey;
             }
-            throw new DcsIndeterminateException("the client of ZooKeeper failed", e.getCause());
+            throw new DcsIndeterminateException("the request failed in the ZooKeeper client", e.getCause());
         }
     }
 }

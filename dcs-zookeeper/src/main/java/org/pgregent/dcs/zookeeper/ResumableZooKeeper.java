@@ -10,9 +10,8 @@ import org.apache.zookeeper.client.ZKClientConfig;
 import org.apache.zookeeper.proto.RequestHeader;
 
 /**
- * A handle whose life is not in Curator's hands: Curator closes it when it has been without a connection for long, which would
- * give up a session the server still keeps. And one that can be put down without ending its session: {@link ZooKeeper#close}
- * tells the server to end it, and with it every key that hangs on it, which is wrong for an agent that is being restarted.
+ * A ZooKeeper handle that Curator cannot close, as it would after a long disconnection. {@link ZooKeeper#close} ends
+ * the session and deletes its ephemeral nodes, which must survive both a disconnection and a restart of the agent.
  */
 final class ResumableZooKeeper extends ZooKeeper {
 
@@ -33,7 +32,7 @@ final class ResumableZooKeeper extends ZooKeeper {
                 config);
     }
 
-    /** Nothing: see {@link #putDown}. */
+    /** Does nothing, so that Curator cannot close the session. Use {@link #disconnect} to disconnect. */
     @Override
     public void close() {}
 
@@ -42,24 +41,24 @@ final class ResumableZooKeeper extends ZooKeeper {
         return true;
     }
 
-    /** Nothing: Curator takes its watcher away before it closes. */
+    /** Does nothing, so that Curator cannot replace our connection watcher, as it tries to before {@code close}. */
     @Override
     public void register(Watcher watcher) {}
 
-    /** Drops the connection. The server lets the session run out. Idempotent. */
-    void putDown() {
+    /** Disconnects and leaves the session to expire on the server. Idempotent. */
+    void disconnect() {
         cnxn.disconnect();
     }
 
-    /** Asks the server to end the session. Blocks without limit, so it is for a thread that may. */
-    KeeperException.Code end() throws InterruptedException {
+    /** Requests that the server close the session. This blocks without a timeout, so call it on a background thread. */
+    KeeperException.Code closeSession() throws InterruptedException {
         RequestHeader header = new RequestHeader();
         header.setType(ZooDefs.OpCode.closeSession);
         return KeeperException.Code.get(
                 cnxn.submitRequest(header, null, null, null).getErr());
     }
 
-    /** Breaks the connection, so that the client looks for another server at once and not after two thirds of the ttl. */
+    /** Closes the socket, so that the client tries another server now instead of after two thirds of the ttl. */
     void breakConnection() throws IOException {
         getTestable().closeSocket();
     }

@@ -17,15 +17,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A session in the state folder, so that the agent's next process goes on with it and still has its keys. The password is good
- * for this one session only, and yet the file is private.
+ * A ZooKeeper session saved in the state directory, so that a restarted agent can resume it and keep its ephemeral
+ * keys. The file contains the session's password and is readable only by its owner.
  */
 record SavedSession(long id, byte[] password, Duration ttl) {
 
     private static final Logger LOG = LoggerFactory.getLogger(SavedSession.class);
     private static final String FILE = "zookeeper.session";
 
-    /** Beside it: the machine. A copy of the state folder on another one must not go on with the session of the original. */
+    /** Records the machine ID, so that a copy of the state directory on another host does not resume the session. */
     private static final String MACHINE = "zookeeper.machine";
 
     private static final Path MACHINE_ID = Path.of("/etc/machine-id");
@@ -38,18 +38,18 @@ record SavedSession(long id, byte[] password, Duration ttl) {
         return read(stateDir, MACHINE_ID);
     }
 
-    /** Empty if there is none, or none that can be understood: a session is a convenience, never worth a failed start. */
+    /** Returns empty if the file is missing, invalid or from another host: a bad file must not prevent startup. */
     static Optional<SavedSession> read(Path stateDir, Path machineId) {
         Path file = stateDir.resolve(FILE);
         try {
             Path machine = stateDir.resolve(MACHINE);
             if (Files.exists(machine) && Files.exists(machineId) && Files.mismatch(machine, machineId) >= 0) {
-                LOG.warn("{} was written on another machine; a new session will be opened", file);
+                LOG.warn("Session file {} was written on another machine; opening a new ZooKeeper session", file);
                 return Optional.empty();
             }
             String[] parts = Files.readString(file).trim().split(" ");
             if (parts.length != 3) {
-                LOG.warn("{} is not understood; a new session will be opened", file);
+                LOG.warn("Could not read session file {}; opening a new ZooKeeper session", file);
                 return Optional.empty();
             }
             return Optional.of(new SavedSession(
@@ -59,7 +59,7 @@ record SavedSession(long id, byte[] password, Duration ttl) {
         } catch (NoSuchFileException none) {
             return Optional.empty();
         } catch (IOException | IllegalArgumentException e) {
-            LOG.warn("{} is not understood; a new session will be opened", file, e);
+            LOG.warn("Could not read session file {}; opening a new ZooKeeper session", file, e);
             return Optional.empty();
         }
     }
@@ -68,7 +68,7 @@ record SavedSession(long id, byte[] password, Duration ttl) {
         write(stateDir, MACHINE_ID);
     }
 
-    /** Replaces the file as a whole: after a crash it is the old or the new one. */
+    /** Replaces the session file atomically, so that a crash leaves either the old or the new content. */
     void write(Path stateDir, Path machineId) throws IOException {
         if (Files.exists(machineId)) {
             Files.copy(machineId, stateDir.resolve(MACHINE), StandardCopyOption.REPLACE_EXISTING);

@@ -6,33 +6,34 @@ import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Optional;
+import org.pgregent.dcs.spi.HostPort;
 
-/** What a server says of itself to the word {@code srvr}, which ZooKeeper answers without a login. */
-enum ServerStatus {
-    /** Part of the quorum and ready for clients. */
+/** The state of a ZooKeeper server according to the four-letter command {@code srvr}, which needs no authentication. */
+public enum ServerStatus {
+    /** The server is part of a quorum and accepts clients. */
     SERVING,
-    /** It listens, but has no quorum. */
+    /** The server is listening but has no quorum. */
     WAITING,
-    /** It does not listen, or does not answer. */
+    /** The server is not listening or does not respond. */
     SILENT;
 
-    static ServerStatus of(HostPort server, Optional<StoreTls> tls, Duration timeout) {
+    public static ServerStatus of(HostPort server, Optional<ZooKeeperTls> tls, Duration timeout) {
         try {
-            String answer = ask(server, tls, Math.toIntExact(timeout.toMillis()));
+            String answer = query(server, tls, Math.toIntExact(timeout.toMillis()));
             if (answer.contains("Mode: ")) {
                 return SERVING;
             }
             return answer.isEmpty() ? SILENT : WAITING;
         } catch (SocketTimeoutException slow) {
-            // A handshake is much work, so a server that begins one is there.
+            // A TLS handshake is expensive, so a timeout with TLS suggests a slow server rather than a dead one.
             return tls.isPresent() ? WAITING : SILENT;
         } catch (IOException silent) {
             return SILENT;
         }
     }
 
-    /** The server's own words; empty if it ends the connection without any. */
-    static String ask(HostPort server, Optional<StoreTls> tls, int timeoutMs) throws IOException {
+    /** Sends {@code srvr} and returns the response, which is empty if the server closes the connection without one. */
+    static String query(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
         try (Socket socket = connected(server, tls, timeoutMs)) {
             socket.setSoTimeout(timeoutMs);
             socket.getOutputStream().write("srvr".getBytes(StandardCharsets.US_ASCII));
@@ -41,7 +42,7 @@ enum ServerStatus {
         }
     }
 
-    private static Socket connected(HostPort server, Optional<StoreTls> tls, int timeoutMs) throws IOException {
+    private static Socket connected(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
         if (tls.isPresent()) {
             return tls.get().connect(server, timeoutMs);
         }

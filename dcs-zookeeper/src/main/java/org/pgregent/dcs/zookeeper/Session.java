@@ -23,59 +23,55 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One session of ZooKeeper: whether it lives, is connected, and what an answer in it means. Here a session is a lease, so this
- * object is bound to a single one for good: it ends when the server says so ({@link #isEnded}), when it is ended on purpose, or
- * it is put down to run out or to be taken up again.
+ * Tracks one ZooKeeper session and interprets the result codes of its requests. The session is the DCS lease, so this
+ * object never switches to another; it is unusable once the session has expired or was closed or detached.
  */
 final class Session {
 
     private static final Logger LOG = LoggerFactory.getLogger(Session.class);
 
-    /** Between two attempts with credentials that were not taken: a server may be set right meanwhile. */
-    private static final Duration AFTER_REFUSAL = Duration.ofSeconds(5);
+    /** The delay before retrying after an authentication failure, which may since have been fixed on the server. */
+    private static final Duration AUTH_RETRY_DELAY = Duration.ofSeconds(5);
 
     private final ZooKeeperSettings settings;
     private final Duration ttl;
-    private final Consumer<Session> disturbed;
+    private final Consumer<Session> connectionListener;
     private final boolean encrypted;
-    private final Carrier carrier;
-    private final TreeGuard tree;
-    private final Doctor doctor;
+    private final CuratorConnection connection;
+    private final RootAclInitializer tree;
+    private final ConnectionDiagnostics diagnostics;
     private final Heartbeat heartbeat;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
     private volatile boolean connected;
     private volatile boolean ended;
-    private volatile boolean putDown;
+    private volatile boolean detach;
     private volatile boolean givenUp;
     private volatile boolean wrongCredentials;
     private volatile long refusedSinceNanos;
     private volatile long connectedSinceNanos;
 
-    /**
-     * @param tls how to encrypt; empty for not at all
-     * @param disturbed called on any change of the connection, on ZooKeeper's thread: it must not block
-     */
+    /** {@code connectionListener} is called on ZooKeeper's event thread and must not block. */
     Session(
             ZooKeeperSettings settings,
-            Optional<StoreTls> tls,
+            Optional<ZooKeeperTls> tls,
             Duration ttl,
             Optional<SavedSession> resumed,
-            Consumer<Session> disturbed) {
+            Consumer<Session> connectionListener) {
         this.settings = settings;
         this.encrypted = tls.isPresent();
-        this.doctor = new Doctor(new Examination(settings, tls));
+        this.diagnostics = new ConnectionDiagnostics(new ServerProbe(settings, tls));
         this.ttl = ttl;
-        this.disturbed = disturbed;
+        this.connectionListener = connectionListener;
         this.heartbeat = new Heartbeat(this, settings);
-        this.carrier = new Carrier(settings, tls, ttl, resumed, this::onEvent);
-        this.tree = new TreeGuard(carrier, settings.acls());
-        carrier.start();
+        this.connection = new CuratorConnection(settings, tls, ttl, resumed, this::onEvent);
+        this.tree = new RootAclInitializer(connection, settings.acls());
+        connection.start();
         heartbeat.start();
     }
 
     private void onEvent(WatchedEvent event) {
-        if (event.getType() != Watcher.Event.EventType.None || putDown) {
+        if (event.getType() != Watcher.Event.EventType.None || detach) {
             return;
         }
         lock.lock();
@@ -87,7 +83,7 @@ final class Session {
                 }
                 case Expired -> {
                     connected = false;
-                    if (carrier.isEndedByServer()) {
+                    if (connection.isExpiredByServer()) {
                         markEnded();
                     } else {
                         givenUp = true;
@@ -102,21 +98,21 @@ final class Session {
             }
             heartbeat.connectionChanged();
             if (connected) {
-                doctor.connected();
+                diagnostics.connected();
             }
             changed.signalAll();
         } finally {
             lock.unlock();
         }
         if (connected && settings.ownsTree()) {
-            tree.close();
+            tree.restrictAccess();
         }
-        disturbed.accept(this);
+        connectionListener.accept(this);
     }
 
     private void markEnded() {
         if (!ended) {
-            LOG.info("session {} is over, says the server", name());
+            LOG.info("ZooKeeper reports that session {} has expired or was closed", name());
         }
         ended = true;
         connected = false;
@@ -132,9 +128,9 @@ final class Session {
         return Long.toHexString(sessionId);
     }
 
-    /** The session's id as the server prints it; {@code 0} before the first connection of a new one. */
+    /** Returns the session ID in hexadecimal, or {@code 0} if a new session has not connected yet. */
     String name() {
-        return name(carrier.sessionId());
+        return name(connection.sessionId());
     }
 
     Duration ttl() {
@@ -145,13 +141,13 @@ final class Session {
         return ended;
     }
 
-    boolean isPutDown() {
-        return putDown;
+    boolean isDetached() {
+        return detach;
     }
 
-    /** ZooKeeper's client has given up, and it is time for another one: the session itself may live on. */
-    boolean isForsaken() {
-        return givenUp || wrongCredentials && System.nanoTime() - refusedSinceNanos > AFTER_REFUSAL.toNanos();
+    /** Returns whether the client has stopped reconnecting. The session may still be alive on the server. */
+    boolean needsNewClient() {
+        return givenUp || wrongCredentials && System.nanoTime() - refusedSinceNanos > AUTH_RETRY_DELAY.toNanos();
     }
 
     boolean isConnected() {
@@ -163,11 +159,11 @@ final class Session {
     }
 
     Duration negotiatedTtl() {
-        return carrier.negotiatedTtl();
+        return connection.negotiatedTtl();
     }
 
     SavedSession saved() {
-        return new SavedSession(carrier.sessionId(), carrier.sessionPassword(), ttl);
+        return new SavedSession(connection.sessionId(), connection.sessionPassword(), ttl);
     }
 
     Heartbeat heartbeat() {
@@ -175,7 +171,7 @@ final class Session {
     }
 
     void breakConnection() throws IOException {
-        carrier.breakConnection();
+        connection.breakConnection();
     }
 
     void awaitConnected(DcsDeadline deadline) throws DcsException, SessionEndedException {
@@ -196,25 +192,26 @@ final class Session {
         }
     }
 
-    /** For a node this connection may not use. */
-    DcsRefusedException notAllowed(String path) {
+    DcsRefusedException accessDenied(String path) {
         String remedy = settings.ownsTree()
                 ? "set the same " + settings.section() + ".embedded.secret on all agents"
                 : "correct " + settings.section() + ".auth_data" + (encrypted ? " or .cert" : "")
                         + ", or the ACL of that node";
-        return new DcsRefusedException("may not use " + path + " in ZooKeeper: " + remedy);
+        return new DcsRefusedException("ZooKeeper denied access to " + path + ": " + remedy);
     }
 
-    /** To be called again and again while there is no connection. */
     void whileUnconnected() {
-        doctor.beat();
+        diagnostics.probeIfDue();
     }
 
     private DcsException notConnected(DcsDeadline deadline) {
         String text = "no connection to ZooKeeper at " + settings.hosts() + " within "
                 + deadline.timeout().toMillis() + " ms"
-                + doctor.finding().map(finding -> ": " + finding.text()).orElse("");
-        return doctor.finding().map(Doctor.Finding::hopeless).orElse(false)
+                + diagnostics.finding().map(finding -> ": " + finding.text()).orElse("");
+        return diagnostics
+                        .finding()
+                        .map(ConnectionDiagnostics.Finding::permanent)
+                        .orElse(false)
                 ? new DcsRefusedException(text)
                 : new DcsUnavailableException(text);
     }
@@ -222,39 +219,33 @@ final class Session {
     private void requireAlive() throws DcsException, SessionEndedException {
         if (wrongCredentials) {
             throw new DcsRefusedException(
-                    "ZooKeeper does not take the credentials in " + settings.section() + ".auth_data: correct them");
+                    "ZooKeeper rejected the credentials in " + settings.section() + ".auth_data: correct them");
         }
         if (ended) {
             throw new SessionEndedException(name());
         }
-        if (putDown) {
+        if (detach) {
             throw new DcsUnavailableException("the connection to ZooKeeper was closed");
         }
     }
 
-    /** See {@link Carrier#send}. */
-    CompletableFuture<CuratorEvent> send(Carrier.Call call) {
-        return carrier.send(call);
+    CompletableFuture<CuratorEvent> send(CuratorConnection.Call call) {
+        return connection.send(call);
     }
 
     CompletableFuture<CuratorEvent> multi(List<CuratorOp> operations) {
-        return carrier.multi(operations);
+        return connection.multi(operations);
     }
 
-    /** See {@link Carrier#barrier}. */
     CompletableFuture<CuratorEvent> barrier() {
-        return carrier.barrier();
+        return connection.barrier();
     }
 
     CuratorFramework curator() {
-        return carrier.curator();
+        return connection.curator();
     }
 
-    /**
-     * The code of an answer to a read; null at the deadline.
-     *
-     * @throws DcsUnavailableException if the connection went away
-     */
+    /** Returns the result code of a read. Throws after a timeout ({@code event} is null) or a connection loss. */
     Code read(CuratorEvent event) throws DcsException, SessionEndedException {
         Code code = checked(event);
         if (code == Code.CONNECTIONLOSS || code == Code.OPERATIONTIMEOUT || code == Code.SESSIONEXPIRED) {
@@ -263,7 +254,7 @@ final class Session {
         return code;
     }
 
-    /** The code of an answer to a write, of which a lost connection leaves open whether it happened. */
+    /** Returns the result code of a write. After a timeout or a connection loss, throws an indeterminate error. */
     Code write(CuratorEvent event, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (event == null) {
             throw new DcsIndeterminateException(
@@ -278,63 +269,62 @@ final class Session {
 
     private Code checked(CuratorEvent event) throws DcsException, SessionEndedException {
         if (event == null) {
-            throw new DcsUnavailableException("no answer from ZooKeeper in time");
+            throw new DcsUnavailableException("ZooKeeper did not answer before the timeout");
         }
         Code code = Code.get(event.getResultCode());
         switch (code) {
             case SESSIONEXPIRED -> {
-                // A handle that was closed on this side gives this code as well; only the server's word counts.
-                if (!putDown && carrier.isEndedByServer()) {
+                // A locally closed handle also returns this code; only an expiry reported by the server counts.
+                if (!detach && connection.isExpiredByServer()) {
                     markEnded();
                     throw new SessionEndedException(name());
                 }
             }
             case SESSIONMOVED ->
-                throw new DcsUnavailableException("the session has moved to another server; nothing was done");
+                throw new DcsUnavailableException(
+                        "the ZooKeeper session has moved to another server; the request was not applied");
             case AUTHFAILED, SESSIONCLOSEDREQUIRESASLAUTH ->
-                throw new DcsRefusedException("ZooKeeper does not take the credentials in " + settings.section()
-                        + ".auth_data: correct them");
-            case UNIMPLEMENTED -> throw new DcsRefusedException("this ZooKeeper is too old, 3.6 or later is needed");
+                throw new DcsRefusedException(
+                        "ZooKeeper rejected the credentials in " + settings.section() + ".auth_data: correct them");
+            case UNIMPLEMENTED ->
+                throw new DcsRefusedException("the ZooKeeper server is too old; version 3.6 or later is required");
             default -> {
-                // the caller's business
+                // All other result codes are returned to the caller, which interprets them.
             }
         }
         return code;
     }
 
-    /** Ends the session on the server; true once it is certain that it is over. */
-    boolean end(DcsDeadline deadline) throws DcsException {
-        CompletableFuture<Code> answer = carrier.end();
+    /** Closes the session on the server. Returns true if the server confirmed that the session no longer exists. */
+    boolean closeSession(DcsDeadline deadline) throws DcsException {
+        CompletableFuture<Code> answer = connection.closeSession();
         boolean over;
         try {
             Code came = Replies.await(deadline, answer);
-            over = came == Code.OK || (came == Code.SESSIONEXPIRED && !putDown && carrier.isEndedByServer());
+            over = came == Code.OK || (came == Code.SESSIONEXPIRED && !detach && connection.isExpiredByServer());
         } finally {
             answer.cancel(true);
         }
         if (over) {
             markEnded();
         }
-        putDown();
+        detach();
         return over;
     }
 
-    /**
-     * Drops the connection without ending the session. Idempotent. What is returned completes when it is gone; a client that is
-     * looking a name up may take its time.
-     */
-    CompletableFuture<Void> putDown() {
+    /** Disconnects without closing the session. Idempotent. A pending DNS lookup can delay the returned future. */
+    CompletableFuture<Void> detach() {
         lock.lock();
         try {
-            putDown = true;
+            detach = true;
             connected = false;
             changed.signalAll();
         } finally {
             lock.unlock();
         }
         heartbeat.stop();
-        CompletableFuture<Void> gone = carrier.putDown();
-        disturbed.accept(this);
+        CompletableFuture<Void> gone = connection.disconnect();
+        connectionListener.accept(this);
         return gone;
     }
 }

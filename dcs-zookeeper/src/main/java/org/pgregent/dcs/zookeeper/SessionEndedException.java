@@ -1,11 +1,11 @@
 package org.pgregent.dcs.zookeeper;
 
-/** The server said that this session is over; what was asked in it did not happen and never will. */
+/** Thrown when the server reports the session as expired or closed. The request was not and will not be applied. */
 final class SessionEndedException extends Exception {
 
     private static final long serialVersionUID = 1L;
 
     SessionEndedException(String sessionId) {
-        super("session " + sessionId + " is over");
+        super("ZooKeeper session " + sessionId + " has expired or was closed");
     }
 }

@@ -11,22 +11,22 @@ import org.pgregent.dcs.spi.Lease;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The one session this process has at a time. Opening is only the start of a connection, so nothing here blocks. */
+/** Holds this process's current ZooKeeper session and replaces it when necessary. Opening one does not block. */
 final class Sessions {
 
     private static final Logger LOG = LoggerFactory.getLogger(Sessions.class);
 
-    private static final Duration CLOSE = Duration.ofSeconds(2);
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(2);
 
     private final ZooKeeperSettings settings;
     private final Path stateDir;
     private final Duration usualTtl;
     private final Watches watches;
-    private final Optional<StoreTls> tls;
+    private final Optional<ZooKeeperTls> tls;
     private Session current;
     private boolean leased;
-    /** The session that the former process left, until it is taken up as a lease. */
-    private Optional<String> formers = Optional.empty();
+    /** The ID of the session resumed from the previous agent process, until it is granted as a lease. */
+    private Optional<String> inheritedSessionId = Optional.empty();
 
     private boolean closed;
 
@@ -35,27 +35,25 @@ final class Sessions {
         this.stateDir = stateDir;
         this.usualTtl = usualTtl;
         this.watches = watches;
-        this.tls = settings.tls().map(given -> new StoreTls(given, stateDir, "zookeeper-tls"));
+        this.tls = settings.tls().map(given -> new ZooKeeperTls(given, stateDir, "zookeeper-tls"));
     }
 
     /**
-     * The session in use, for calls that need no lease. If it is over, or there is none, a new one is opened. A session that was
-     * put down because its lease was not renewed is left to expire: reading must not keep its keys alive. For the same reason the
-     * session that the former process left is not taken up here. Example: an agent that reads at its start and then fails, again
-     * and again, must lose its keys like one that does not start at all.
+     * Returns a session for calls that need no lease. It never resumes a detached or saved session, because reads must
+     * not keep ephemeral keys alive: an agent in a crash loop must lose its keys like an agent that is down.
      */
     synchronized Session current() throws DcsUnavailableException {
         requireOpen();
-        goOnIfForsaken();
-        if (current == null || current.isEnded() || current.isPutDown()) {
+        replaceClientIfNeeded();
+        if (current == null || current.isEnded() || current.isDetached()) {
             open(current == null ? usualTtl : current.ttl(), Optional.empty());
         }
         return current;
     }
 
     /**
-     * The session for a lease: the first time the one that the former process left, if there is one; else the one in use. A
-     * caller that asks for a lease is going to renew it.
+     * Returns the session to use as a lease. The first call resumes the saved session of the previous agent process,
+     * which is safe because the caller is going to renew the lease.
      */
     synchronized Session toLease() throws DcsUnavailableException {
         requireOpen();
@@ -64,85 +62,85 @@ final class Sessions {
             Optional<SavedSession> saved = SavedSession.read(stateDir);
             if (saved.isPresent()) {
                 LOG.info(
-                        "taking up session {} of the former process",
+                        "Resuming ZooKeeper session {} of the previous agent process",
                         saved.get().name());
                 open(saved.get().ttl(), saved);
-                formers = Optional.of(saved.get().name());
+                inheritedSessionId = Optional.of(saved.get().name());
             }
         }
         return current();
     }
 
     /**
-     * Whether it comes from the former process and has not been given out here. Then it is given as it is, whatever its ttl: the
-     * keys on it are those of a node that may act on them at this moment.
+     * Returns whether the session was resumed from the previous agent process and not yet handed out as a lease. Such a
+     * session becomes the lease even if its ttl differs from the requested one, because the node may rely on its keys.
      */
-    synchronized boolean isFormers(Session session) {
-        return formers.equals(Optional.of(session.name()));
+    synchronized boolean isInherited(Session session) {
+        return inheritedSessionId.equals(Optional.of(session.name()));
     }
 
-    /** Begins a session with another ttl. The one in use stays so until {@link #use}. */
-    synchronized Session another(Duration ttl) throws DcsUnavailableException {
+    /** Opens an additional session, which becomes the current one only through {@link #use}. */
+    synchronized Session openWithTtl(Duration ttl) throws DcsUnavailableException {
         requireOpen();
-        return new Session(settings, tls, ttl, Optional.empty(), watches::disturbed);
+        return new Session(settings, tls, ttl, Optional.empty(), watches::connectionChanged);
     }
 
-    /** The former session is left to expire with its keys. */
+    /** Makes {@code next} the current session. The previous one is disconnected and expires with its keys. */
     synchronized void use(Session next) throws DcsUnavailableException {
         requireOpen();
-        formers = Optional.empty();
+        inheritedSessionId = Optional.empty();
         if (next != current) {
-            current.putDown();
+            current.detach();
             current = next;
         }
     }
 
     /**
-     * The session that is this lease, unless it is over. One process has one lease, so any other lease of it is over. If it was
-     * put down it is taken up again: its holder is back, and perhaps it is not over yet.
+     * Returns the session of the given lease, or empty if it has expired. A process has only one lease, so any other
+     * lease counts as expired. A disconnected session is resumed, because it may still be alive.
      */
     synchronized Optional<Session> of(Lease lease) throws DcsUnavailableException {
         requireOpen();
-        goOnIfForsaken();
+        replaceClientIfNeeded();
         if (current == null || current.isEnded() || !current.name().equals(lease.id())) {
             return Optional.empty();
         }
-        if (current.isPutDown()) {
+        if (current.isDetached()) {
             open(current.ttl(), Optional.of(current.saved()));
         }
         return Optional.of(current);
     }
 
-    /** With the same session, if there has been one. Reading must not give the lease more time before its next renewal. */
-    private void goOnIfForsaken() {
-        if (current == null || current.isEnded() || current.isPutDown() || !current.isForsaken()) {
+    /** Replaces a client that has stopped reconnecting, and resumes its session without extending the lease. */
+    private void replaceClientIfNeeded() {
+        if (current == null || current.isEnded() || current.isDetached() || !current.needsNewClient()) {
             return;
         }
         Session former = current;
         SavedSession saved = former.saved();
-        LOG.info("connecting to ZooKeeper anew, to go on with session {}", saved.name());
+        LOG.info("Reconnecting to ZooKeeper to resume session {}", saved.name());
         open(former.ttl(), saved.id() == 0 ? Optional.empty() : Optional.of(saved));
-        current.heartbeat().goOnFrom(former.heartbeat());
+        current.heartbeat().inheritRenewal(former.heartbeat());
     }
 
     private void open(Duration ttl, Optional<SavedSession> resumed) {
         if (current != null) {
-            current.putDown();
+            current.detach();
         }
-        current = new Session(settings, tls, ttl, resumed, watches::disturbed);
+        current = new Session(settings, tls, ttl, resumed, watches::connectionChanged);
         if (resumed.isPresent()) {
-            // It has keys. Its holder has to say within a ttl that it wants them still.
-            current.heartbeat().wanted();
+            // Start the renewal timer, so that a resumed session and its keys expire unless the agent renews it.
+            current.heartbeat().recordRenewal();
         }
     }
 
     private void requireOpen() throws DcsUnavailableException {
         if (closed) {
-            throw new DcsUnavailableException("this connection was closed");
+            throw new DcsUnavailableException("the connection to ZooKeeper was closed");
         }
     }
 
-    /** Waits a little for the connection to be gone, so that the next user of the session does not meet it. */
+    /** Disconnects and waits up to 2 s for completion, so that the next agent can resume the session undisturbed. */
     void close() {
         Optional<Session> last;
         synchronized (this) {
@@ -151,11 +149,14 @@ final class Sessions {
         }
         if (last.isPresent()) {
             try {
-                last.get().putDown().get(CLOSE.toMillis(), TimeUnit.MILLISECONDS);
+                last.get().detach().get(CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } catch (ExecutionException | TimeoutException e) {
-                LOG.warn("the connection to ZooKeeper has not ended within {}", CLOSE, e);
+                LOG.warn(
+                        "The connection to ZooKeeper did not close within {} s; continuing",
+                        CLOSE_TIMEOUT.toSeconds(),
+                        e);
             }
         }
     }

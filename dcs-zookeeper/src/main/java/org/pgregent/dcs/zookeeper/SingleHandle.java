@@ -6,7 +6,7 @@ import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
 
-/** Hands Curator the handle that {@link Session} keeps, instead of letting it make its own. */
+/** Supplies Curator with the ZooKeeper handle of the {@link Session}, so that Curator does not create its own. */
 final class SingleHandle implements ZookeeperFactory {
 
     interface Source {

@@ -13,8 +13,8 @@ import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 
 /**
- * Reads a whole tree: each level at once, so it takes about one round trip per level. The reads follow a {@link
- * Session#barrier}, and a client never sees its past, not even from another server; so none is older than the barrier.
+ * Reads a subtree in about one round trip per level. It first commits a no-op write ({@link Session#barrier}), so the
+ * result includes all earlier writes: ZooKeeper never shows a client older data than it has seen, on any server.
  */
 final class TreeReader {
 
@@ -31,8 +31,8 @@ final class TreeReader {
 
     DcsSnapshot read(String prefix) throws DcsException, SessionEndedException {
         session.awaitConnected(deadline);
-        // Answered before the first read is sent: Curator may hold a request back while the connection changes.
-        // A refusal of the barrier's own node was agreed on as well; whether ours may be read is said by ours.
+        // Wait for the no-op write to commit before reading, because Curator may delay it during a reconnect. NOAUTH on
+        // the root node is ignored: that response also went through the quorum, and our nodes have their own ACLs.
         session.read(Replies.await(deadline, session.barrier()));
         List<Node> level = nodes(prefix, Replies.await(deadline, children(prefix)));
         while (!level.isEmpty()) {
@@ -40,7 +40,7 @@ final class TreeReader {
             for (Node node : level) {
                 CuratorEvent data = Replies.await(deadline, node.data);
                 if (found(node.path, data)) {
-                    note(node.path, data);
+                    addEntry(node.path, data);
                     next.addAll(nodes(node.path, Replies.await(deadline, node.children)));
                 }
             }
@@ -74,14 +74,14 @@ final class TreeReader {
         return switch (code) {
             case OK -> true;
             case NONODE -> false;
-            case NOAUTH -> throw session.notAllowed(path);
-            default -> throw new DcsUnavailableException("ZooKeeper answers " + code + " on reading " + path);
+            case NOAUTH -> throw session.accessDenied(path);
+            default -> throw new DcsUnavailableException("ZooKeeper returned " + code + " when reading " + path);
         };
     }
 
-    private void note(String path, CuratorEvent event) {
-        if (!Nodes.isFolder(event.getStat())) {
-            // Other programs, zkCli for one, make nodes without any data.
+    private void addEntry(String path, CuratorEvent event) {
+        if (!Nodes.isParentOnly(event.getStat())) {
+            // Other programs, such as zkCli, create nodes whose data is null.
             byte[] value = event.getData() == null ? new byte[0] : event.getData();
             entries.put(
                     path, new DcsSnapshot.Entry(value, Nodes.version(event.getStat()), Nodes.owner(event.getStat())));

@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The listeners of each key. The server's watches are set anew on every connection and never taken back: the agent watches
- * the same few keys for life, and an event without a listener is dropped here.
+ * Dispatches ZooKeeper watch events to the listeners of each key. The server-side watches are registered again on every
+ * connection and never removed: the agent always watches the same few keys, and events without a listener are dropped.
  */
 final class Watches {
 
@@ -31,8 +31,8 @@ final class Watches {
         registered.clear();
     }
 
-    /** The connection has come, gone or changed: what happened meanwhile is unknown, so everybody gets a hint. */
-    void disturbed(Session session) {
+    /** Restores the watches if connected, and notifies all listeners because events may have been missed. */
+    void connectionChanged(Session session) {
         if (session.isConnected()) {
             registered.values().stream()
                     .flatMap(one -> one.keys.stream())
@@ -54,12 +54,15 @@ final class Watches {
                         .usingWatcher((org.apache.zookeeper.Watcher) event -> changed(event.getPath()))
                         .forPath(key))
                 .whenComplete((event, failure) -> {
-                    // A lost connection sets the watches again when it is back.
+                    // A connection loss needs no warning, because the watches are registered again after reconnecting.
                     if (failure != null) {
-                        LOG.warn("no watch on {}", key, failure);
+                        LOG.warn("Could not watch {} in ZooKeeper; changes will be noticed late", key, failure);
                     } else if (event.getResultCode() != Code.OK.intValue()
                             && event.getResultCode() != Code.CONNECTIONLOSS.intValue()) {
-                        LOG.warn("no watch on {}: {}", key, Code.get(event.getResultCode()));
+                        LOG.warn(
+                                "Could not watch {} in ZooKeeper ({}); changes will be noticed late",
+                                key,
+                                Code.get(event.getResultCode()));
                     }
                 });
     }

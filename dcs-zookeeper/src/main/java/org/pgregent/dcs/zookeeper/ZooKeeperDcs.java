@@ -24,17 +24,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * ZooKeeper as a store: a key is a node, a lease is the session, a key that hangs on the lease is an ephemeral node.
- *
- * <p>The session is kept alive by this connection's own light reads, but only while the holder renews: after a ttl without a
- * call of {@link #renew} the connection is dropped and the server lets the session run out, so that a holder that hangs does not
- * keep its keys by the mere life of its process.
+ * The {@link Dcs} implementation for ZooKeeper: the lease is the session, and a leased key is an ephemeral node.
+ * Heartbeats keep the session alive, but stop after one ttl without {@link #renew}, so a hung agent loses its keys.
  */
-final class ZooKeeperDcs implements Dcs {
+public final class ZooKeeperDcs implements Dcs {
 
     private static final Logger LOG = LoggerFactory.getLogger(ZooKeeperDcs.class);
 
-    /** ZooKeeper's limit for a whole request is 1 MiB less one byte, and beyond it the server just hangs up. */
+    /** The maximum size of a value. ZooKeeper closes the connection if a whole request exceeds 1 MiB minus one byte. */
     static final int VALUE_BYTES_MAX = 1_000_000;
 
     private interface Work<T> {
@@ -48,8 +45,8 @@ final class ZooKeeperDcs implements Dcs {
     private final ReentrantLock granting = new ReentrantLock();
     private final Runnable afterClose;
 
-    /** @param afterClose ends what was started for this connection */
-    ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Runnable afterClose) {
+    /** {@code afterClose} runs at the end of {@link #close}, to stop the embedded server if there is one. */
+    public ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Runnable afterClose) {
         this.settings = settings;
         this.stateDir = stateDir;
         this.sessions = new Sessions(settings, stateDir, ttl, watches);
@@ -67,8 +64,8 @@ final class ZooKeeperDcs implements Dcs {
             throws DcsException {
         DcsDeadline deadline = DcsDeadline.in(timeout);
         if (value.length > VALUE_BYTES_MAX) {
-            throw new DcsRefusedException("the value of " + key + " has " + value.length + " bytes, ZooKeeper takes "
-                    + VALUE_BYTES_MAX + " at most");
+            throw new DcsRefusedException("the value of " + key + " has " + value.length
+                    + " bytes, but ZooKeeper accepts " + VALUE_BYTES_MAX + " at most");
         }
         if (lease.isEmpty()) {
             return inAnySession(deadline, session -> new KeyWriter(session, key, deadline)
@@ -81,7 +78,7 @@ final class ZooKeeperDcs implements Dcs {
         try {
             return new KeyWriter(session.get(), key, deadline).put(value, expect, CreateMode.EPHEMERAL);
         } catch (SessionEndedException ended) {
-            LOG.debug("nothing was written to {}", key, ended);
+            LOG.debug("Could not write {} because the ZooKeeper session has expired", key, ended);
             return new WriteResult.LeaseGone();
         }
     }
@@ -93,8 +90,8 @@ final class ZooKeeperDcs implements Dcs {
     }
 
     /**
-     * The first time what the former process left, with the ttl it has; later the session of this process if it has the ttl asked
-     * for, else a new one, and the one before it is ended with its keys.
+     * Grants a session as the lease. The first call resumes the previous agent process's session, whatever its ttl. A
+     * later call with another ttl opens a new session, and the old one expires with its keys.
      */
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
@@ -102,13 +99,13 @@ final class ZooKeeperDcs implements Dcs {
         if (ttl.compareTo(settings.slack().multipliedBy(2)) < 0) {
             throw new DcsRefusedException(
                     "a ttl of " + ttl.toMillis() + " ms is too short for ZooKeeper with a tick of "
-                            + settings.tick().toMillis() + " ms, which may end it "
+                            + settings.tick().toMillis() + " ms, which may expire a session "
                             + settings.slack().toMillis()
                             + " ms early; raise ttl, or lower tickTime of the servers and tick_time here");
         }
         try {
             if (!granting.tryLock(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS)) {
-                throw new DcsUnavailableException("another grant is under way");
+                throw new DcsUnavailableException("timed out waiting for a concurrent lease request to ZooKeeper");
             }
         } catch (InterruptedException e) {
             throw DcsDeadline.interrupted(e, "ZooKeeper");
@@ -124,22 +121,21 @@ final class ZooKeeperDcs implements Dcs {
         long before = System.nanoTime();
         while (true) {
             Session inUse = sessions.toLease();
-            boolean formers = sessions.isFormers(inUse);
-            Session session = formers || inUse.ttl().equals(ttl) ? inUse : sessions.another(ttl);
+            boolean inherited = sessions.isInherited(inUse);
+            Session session = inherited || inUse.ttl().equals(ttl) ? inUse : sessions.openWithTtl(ttl);
             boolean used = session == inUse;
             try {
                 session.awaitConnected(deadline);
                 Duration given = session.negotiatedTtl();
-                if (!formers && given.compareTo(ttl) < 0) {
-                    throw new DcsRefusedException(
-                            "ZooKeeper grants a session of " + given.toMillis() + " ms only, asked were "
-                                    + ttl.toMillis()
-                                    + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime)"
-                                    + " or lower ttl");
+                if (!inherited && given.compareTo(ttl) < 0) {
+                    throw new DcsRefusedException("ZooKeeper granted a session timeout of only " + given.toMillis()
+                            + " ms instead of the requested "
+                            + ttl.toMillis()
+                            + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime)"
+                            + " or lower ttl");
                 }
-                session.heartbeat().wanted();
-                // A session connected since this call is as fresh as the call:
-                // the leader itself has created or confirmed it.
+                session.heartbeat().recordRenewal();
+                // Check with a write that the session is alive, unless it has just connected, which proves the same.
                 if (session.connectedSinceNanos() - before < 0) {
                     confirm(session, deadline);
                 }
@@ -148,12 +144,13 @@ final class ZooKeeperDcs implements Dcs {
                 used = true;
                 return new Lease(session.name(), given, settings.slack());
             } catch (SessionEndedException ended) {
-                LOG.info("{}; opening another", ended.getMessage());
+                LOG.info("Opening a new session: {}", ended.getMessage());
             } catch (IOException e) {
-                throw new DcsRefusedException("cannot keep the session in " + stateDir + "; make it writable", e);
+                throw new DcsRefusedException(
+                        "could not save the ZooKeeper session in " + stateDir + "; make the directory writable", e);
             } finally {
                 if (!used) {
-                    session.putDown();
+                    session.detach();
                 }
             }
         }
@@ -167,17 +164,17 @@ final class ZooKeeperDcs implements Dcs {
             if (session.isEmpty()) {
                 return false;
             }
-            session.get().heartbeat().wanted();
+            session.get().heartbeat().recordRenewal();
             session.get().awaitConnected(deadline);
             confirm(session.get(), deadline);
             return true;
         } catch (SessionEndedException ended) {
-            LOG.debug("not renewed", ended);
+            LOG.debug("Could not renew lease {} because the ZooKeeper session has expired", lease.id(), ended);
             return false;
         }
     }
 
-    /** Returns once the servers have agreed on a write of this session, sent at a moment when that is a proof of its life. */
+    /** Confirms a renewal with enough heartbeats and a no-op write; see {@link SessionLivenessProof}. */
     private static void confirm(Session session, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (!session.heartbeat().awaitProvable(deadline)) {
             session.awaitConnected(deadline);
@@ -186,9 +183,9 @@ final class ZooKeeperDcs implements Dcs {
                             + deadline.timeout().toMillis() + " ms");
         }
         Code code = session.write(Replies.await(deadline, session.barrier()), deadline);
-        // Not allowed to see the root: the servers agreed on that answer as they do on any other.
+        // NOAUTH (no access to "/") also proves the session alive, because the write went through the quorum.
         if (code != Code.OK && code != Code.NOAUTH) {
-            throw new DcsIndeterminateException("ZooKeeper answers " + code + " on renewing");
+            throw new DcsIndeterminateException("ZooKeeper returned " + code + " when renewing the lease");
         }
     }
 
@@ -201,11 +198,11 @@ final class ZooKeeperDcs implements Dcs {
         }
         try {
             session.get().awaitConnected(deadline);
-            if (!session.get().end(deadline)) {
-                throw new DcsIndeterminateException("no answer from ZooKeeper on ending session " + lease.id());
+            if (!session.get().closeSession(deadline)) {
+                throw new DcsIndeterminateException("ZooKeeper did not confirm the closing of session " + lease.id());
             }
         } catch (SessionEndedException ended) {
-            LOG.debug("nothing to revoke", ended);
+            LOG.debug("Lease {} need not be revoked because it has already expired", lease.id(), ended);
         }
     }
 
@@ -214,12 +211,12 @@ final class ZooKeeperDcs implements Dcs {
         Watch watch = watches.register(keys, hint);
         try {
             Session session = sessions.current();
-            // Otherwise the connection sets it when it comes.
+            // Without a connection, the watches are registered as soon as one is established.
             if (session.isConnected()) {
                 watches.set(session, keys);
             }
         } catch (DcsUnavailableException closed) {
-            LOG.debug("nothing is watched any more", closed);
+            LOG.debug("Not watching {} because the ZooKeeper client is closed", keys, closed);
         }
         return watch;
     }
@@ -231,15 +228,17 @@ final class ZooKeeperDcs implements Dcs {
         afterClose.run();
     }
 
-    /** What does not need the lease goes on in the next session if one ends meanwhile: it was not done then. */
+    /** Runs an operation that needs no lease, and repeats it in a new session if the current one has expired. */
     private <T> T inAnySession(DcsDeadline deadline, Work<T> work) throws DcsException {
         while (true) {
             try {
                 return work.in(sessions.current());
             } catch (SessionEndedException ended) {
-                LOG.debug("going on in another session", ended);
+                LOG.debug("The ZooKeeper session has expired; retrying the request in a new session", ended);
                 if (deadline.isOver()) {
-                    throw new DcsUnavailableException("the session ended and no other could be opened in time", ended);
+                    throw new DcsUnavailableException(
+                            "the ZooKeeper session expired, and no new session could be opened before the timeout",
+                            ended);
                 }
             }
         }

@@ -7,8 +7,10 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
+import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 
-/** ZooKeeper, outside or embedded in the agents. */
+/** The DCS provider for ZooKeeper, with either an external ensemble or servers embedded in the agents. */
 public final class ZooKeeperProvider implements DcsProvider {
 
     @Override
@@ -33,11 +35,11 @@ public final class ZooKeeperProvider implements DcsProvider {
         if (embedded.isEmpty()) {
             return client(settings, config);
         }
-        PeerWatch watch = PeerWatch.start(embedded.get());
+        EmbeddedServerSupervisor watch = EmbeddedServerSupervisor.start(embedded.get());
         return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), watch::close);
     }
 
-    /** The servers embedded in the agents are asked as any others. */
+    /** Connects as a client only. It does not start an embedded server, but uses those of the running agents. */
     @Override
     public Dcs visit(DcsConfig config) throws DcsException {
         Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
@@ -49,7 +51,7 @@ public final class ZooKeeperProvider implements DcsProvider {
         return settings.chroot().isEmpty() ? dcs : new ChrootedDcs(dcs, settings.chroot());
     }
 
-    /** To connect would be to start a server. */
+    /** Validates the configuration without connecting, because {@link #connect} would start the embedded server. */
     @Override
     public void check(DcsConfig config) throws DcsException {
         Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());

@@ -10,19 +10,26 @@ import java.util.Optional;
 import org.apache.zookeeper.ZooDefs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
-/** A client in its own process: takes a lease, creates a key on it, prints the lease's id and waits to be killed. */
-final class ClientMain {
+/**
+ * A client that runs in its own process. It acquires a lease, attaches a key to it, prints the lease ID and waits to be
+ * killed.
+ */
+public final class ClientMain {
 
     private ClientMain() {}
 
-    /** @param args server, state folder, ttl in seconds, key */
+    /**
+     * @param args the server address, the state directory, the TTL in seconds and the key
+     */
     public static void main(String[] args) throws DcsException, IOException {
         Duration ttl = Duration.ofSeconds(Long.parseLong(args[2]));
         ZooKeeperSettings settings = new ZooKeeperSettings(
                 "zookeeper",
-                List.of(HostPort.parse(args[0])),
+                List.of(HostPort.parse(args[0], 2181)),
                 "",
                 Map.of(),
                 ZooDefs.Ids.OPEN_ACL_UNSAFE,
@@ -30,19 +37,19 @@ final class ClientMain {
                 false,
                 Optional.empty());
         try (ZooKeeperDcs dcs = new ZooKeeperDcs(settings, Path.of(args[1]), ttl, () -> {})) {
-            Lease lease = dcs.grant(ttl, Ensemble.PATIENCE);
+            Lease lease = dcs.grant(ttl, Ensemble.WAIT_TIMEOUT);
             if (!dcs.put(
                             args[3],
                             "of the killed".getBytes(StandardCharsets.UTF_8),
                             Expect.absent(),
                             Optional.of(lease),
-                            Ensemble.PATIENCE)
+                            Ensemble.WAIT_TIMEOUT)
                     .written()) {
                 throw new IllegalStateException("the key was there");
             }
             System.out.println(lease.id());
             while (System.in.read() >= 0) {
-                // Runs until the test kills it
+                // Block until the test kills this process.
             }
         }
         System.exit(0);

@@ -14,8 +14,11 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
+import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
-/** Separate ZooKeeper servers behind proxies that simulate network faults. */
+/**
+ * A contract test fixture with external (not embedded) ZooKeeper servers behind proxies that simulate network faults.
+ */
 final class ExternalFixture implements DcsFixture {
 
     private final ZooKeeperServer servers;
@@ -24,8 +27,8 @@ final class ExternalFixture implements DcsFixture {
     private final List<TcpProxy> network = new ArrayList<>();
 
     /**
-     * @param secure connect to the servers' TLS ports
-     * @param settings further keys of the configuration section
+     * @param secure whether to connect to the servers' TLS ports
+     * @param settings additional settings for the {@code zookeeper} configuration section
      */
     ExternalFixture(ZooKeeperServer servers, boolean secure, String chroot, Map<String, Object> settings)
             throws IOException {
@@ -60,7 +63,7 @@ final class ExternalFixture implements DcsFixture {
 
     @Override
     public Duration recoveryTime() {
-        return Ensemble.PATIENCE;
+        return Ensemble.WAIT_TIMEOUT;
     }
 
     private Dcs connect(String node, List<TcpProxy> through) throws DcsException, IOException {
@@ -99,7 +102,7 @@ final class ExternalFixture implements DcsFixture {
     @Override
     public void recover() throws Exception {
         for (TcpProxy proxy : network) {
-            proxy.pass();
+            proxy.restore();
         }
     }
 

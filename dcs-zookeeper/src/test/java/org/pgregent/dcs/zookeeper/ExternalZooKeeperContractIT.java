@@ -5,7 +5,7 @@ import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 
-/** Runs the store contract on three servers from Debian's package. */
+/** Runs the DCS contract tests against three external ZooKeeper servers from the Debian package. */
 @Tag("long")
 class ExternalZooKeeperContractIT extends DcsContract {
 

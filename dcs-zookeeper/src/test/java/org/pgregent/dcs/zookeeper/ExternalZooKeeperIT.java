@@ -32,13 +32,19 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.WriteResult;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.testkit.TestCertificates;
+import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
-/** Tests that only apply to separate servers: session limits, ACLs, certificates, and the error messages for wrong settings. */
+/**
+ * Tests behavior that is specific to external (not embedded) ZooKeeper servers: session timeout limits, ACLs,
+ * certificates, and the error messages for wrong settings.
+ */
 @Tag("long")
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class ExternalZooKeeperIT {
 
-    /** Long enough for a busy machine, short enough to wait for its end. */
+    /**
+     * The session TTL: long enough for a busy machine, but short enough that a test can wait for a session to expire.
+     */
     private static final Duration TTL = Duration.ofSeconds(15);
 
     private static final Duration CALL = Duration.ofSeconds(25);
@@ -70,28 +76,32 @@ class ExternalZooKeeperIT {
         return dcs.put(key, value.getBytes(StandardCharsets.UTF_8), Expect.anything(), Optional.empty(), CALL);
     }
 
-    /** Repeats the write, because the first TLS handshake is slow on a busy machine. */
+    /** Retries a write until it succeeds, because the first TLS handshake is slow on a busy machine. */
     private static void awaitWritten(Dcs dcs, String value) throws InterruptedException {
         Ensemble.await("a write of " + value, () -> put(dcs, "/it/a", value).written());
     }
 
-    private ZooKeeperServer plain() throws Exception {
+    private ZooKeeperServer startPlainServer() throws Exception {
         servers = ZooKeeperServer.of(1).started();
         return servers;
     }
 
-    /** Repeats the call until the error names the reason. The first errors may come before the client knows it. */
-    private static void assertSoonSaid(Class<? extends DcsException> kind, Dcs dcs, String... words) throws Exception {
-        Ensemble.await("an answer with " + List.of(words), () -> {
+    /**
+     * Retries a read until it fails with the expected exception and message. The first errors may occur before the
+     * client has diagnosed the cause.
+     */
+    private static void assertEventuallyFailsWith(Class<? extends DcsException> kind, Dcs dcs, String... fragments)
+            throws Exception {
+        Ensemble.await("an answer with " + List.of(fragments), () -> {
             try {
                 dcs.readAll("/it", Duration.ofSeconds(2));
                 return false;
             } catch (DcsException e) {
-                boolean said = kind.isInstance(e);
-                for (String word : words) {
-                    said &= e.getMessage().contains(word);
+                boolean matches = kind.isInstance(e);
+                for (String fragment : fragments) {
+                    matches &= e.getMessage().contains(fragment);
                 }
-                if (said) {
+                if (matches) {
                     System.out.println("SAID " + e.getMessage());
                     return true;
                 }
@@ -111,7 +121,7 @@ class ExternalZooKeeperIT {
     }
 
     @Test
-    void aTtlBelowTheServersLimitIsGrantedAsLongAsTheServerWants() throws Exception {
+    void aTtlBelowTheServersMinimumIsRaisedToIt() throws Exception {
         servers = ZooKeeperServer.of(1).with("minSessionTimeout", "20000").started();
         try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {
             Lease lease = dcs.grant(TTL, CALL);
@@ -122,12 +132,12 @@ class ExternalZooKeeperIT {
     }
 
     /**
-     * A restarted agent gets its session back with all its keys. If it was down for longer than the ttl, the session and its keys
-     * are gone.
+     * A restarted agent resumes its ZooKeeper session and keeps its keys. If the agent was down for longer than the
+     * TTL, the session and its keys are gone.
      */
     @Test
-    void theNextProcessTakesUpTheSessionAsLongAsItLives() throws Exception {
-        plain();
+    void aRestartedClientResumesAnUnexpiredSession() throws Exception {
+        startPlainServer();
         String host = servers.hosts().get(0);
         Path state = Files.createDirectory(folder.resolve("own"));
         String first;
@@ -145,7 +155,8 @@ class ExternalZooKeeperIT {
         Path file = state.resolve("zookeeper.session");
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(file)))
                 .isEqualTo("rw-------");
-        // Id, password and ttl of the session. They can be used to resume the session and for nothing else.
+        // The session file must contain only the session's ID, password and TTL, which are of no use except for
+        // resuming this session.
         assertThat(file).content().matches(first + " [0-9a-f]{32} 15000\n");
 
         try (Dcs next = connect(host, Map.of(), state)) {
@@ -168,7 +179,7 @@ class ExternalZooKeeperIT {
 
     @Test
     void aLeaseIsRenewedIfTheServerNeedsLongerThanATickToAnswer() throws Exception {
-        plain();
+        startPlainServer();
         try (TcpProxy network = new TcpProxy(servers.clientPort(1));
                 Dcs holder = connect("127.0.0.1:" + network.port(), Map.of())) {
             Lease lease = holder.grant(TTL, CALL);
@@ -181,7 +192,7 @@ class ExternalZooKeeperIT {
 
     @Test
     void aSessionIsOpenedIfAllServersNeedMoreThanTwoSecondsToAnswer() throws Exception {
-        plain();
+        startPlainServer();
         Duration ttl = Duration.ofSeconds(30);
         try (TcpProxy one = new TcpProxy(servers.clientPort(1));
                 TcpProxy other = new TcpProxy(servers.clientPort(1))) {
@@ -195,10 +206,10 @@ class ExternalZooKeeperIT {
         }
     }
 
-    /** If the connection is lost for less than the ttl, the lease is kept. If the session has ended, the lease is lost. */
+    /** The lease survives a disconnection that is shorter than the TTL, but is lost once the session expires. */
     @Test
-    void aSuspendedSessionGoesOnAndALostOneIsLost() throws Exception {
-        plain();
+    void theLeaseSurvivesADisconnectionButNotSessionExpiry() throws Exception {
+        startPlainServer();
         try (TcpProxy network = new TcpProxy(servers.clientPort(1));
                 Dcs holder = connect("127.0.0.1:" + network.port(), Map.of());
                 Dcs observer = connect(servers.hosts().get(0), Map.of())) {
@@ -210,7 +221,7 @@ class ExternalZooKeeperIT {
             assertThatThrownBy(() -> holder.renew(lease, Duration.ofSeconds(1)))
                     .isInstanceOf(DcsException.class)
                     .isNotInstanceOf(DcsRefusedException.class);
-            network.pass();
+            network.restore();
             Ensemble.await("a renewal after the suspension", () -> holder.renew(lease, CALL));
             assertThat(observer.readAll("/it", CALL)
                             .get("/it/held")
@@ -225,14 +236,14 @@ class ExternalZooKeeperIT {
             assertThatThrownBy(() -> holder.renew(lease, Duration.ofSeconds(1)))
                     .as("over, but nobody has told")
                     .isInstanceOf(DcsUnavailableException.class);
-            network.pass();
+            network.restore();
             Ensemble.await("the word that it is over", () -> !holder.renew(lease, CALL));
         }
     }
 
     @Test
-    void keysAreClosedToClientsOutsideTheAcls() throws Exception {
-        plain();
+    void aclsDenyAccessToOtherClients() throws Exception {
+        startPlainServer();
         String digest = org.apache.zookeeper.server.auth.DigestAuthenticationProvider.generateDigest("agent:secret");
         Map<String, Object> acls = Map.of("digest:" + digest, List.of("ALL"));
         Map<String, Object> known = Map.of("auth_data", Map.of("digest", "agent:secret"), "set_acls", acls);
@@ -267,10 +278,10 @@ class ExternalZooKeeperIT {
         }
     }
 
-    /** {@code create /it/bare} in zkCli makes a node without data. */
+    /** A znode with null data, as created by {@code create /it/bare} in zkCli, must be read as an empty value. */
     @Test
     void aNodeWithoutDataIsAnEmptyValue() throws Exception {
-        plain();
+        startPlainServer();
         try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {
             awaitWritten(dcs, "1");
             ZooKeeper other = new ZooKeeper(servers.hosts().get(0), 15_000, event -> {});
@@ -288,7 +299,7 @@ class ExternalZooKeeperIT {
 
     @Test
     void allKeysAreBelowTheChroot() throws Exception {
-        plain();
+        startPlainServer();
         try (Dcs below = connect(servers.hosts().get(0) + "/shared/ours", Map.of());
                 Dcs above = connect(servers.hosts().get(0), Map.of())) {
             assertThat(put(below, "/service/main/config", "{}").written()).isTrue();
@@ -299,10 +310,10 @@ class ExternalZooKeeperIT {
 
     @Test
     void anUnreachableServerIsNamed() throws Exception {
-        plain();
+        startPlainServer();
         int nobody = org.pgregent.dcs.testkit.FreePorts.take();
         try (Dcs dcs = connect("127.0.0.1:" + nobody, Map.of())) {
-            assertSoonSaid(
+            assertEventuallyFailsWith(
                     DcsUnavailableException.class,
                     dcs,
                     "127.0.0.1:" + nobody,
@@ -311,7 +322,7 @@ class ExternalZooKeeperIT {
                     "start the server");
         }
         try (Dcs dcs = connect("no-such-host.invalid:2181", Map.of())) {
-            assertSoonSaid(
+            assertEventuallyFailsWith(
                     DcsUnavailableException.class,
                     dcs,
                     "zookeeper.hosts",
@@ -320,14 +331,15 @@ class ExternalZooKeeperIT {
         }
         servers.process(1).freeze();
         try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {
-            assertSoonSaid(DcsUnavailableException.class, dcs, servers.hosts().get(0), "no answer");
+            assertEventuallyFailsWith(
+                    DcsUnavailableException.class, dcs, servers.hosts().get(0), "no answer");
         } finally {
             servers.process(1).thaw();
         }
     }
 
     @Test
-    void whatIsWrongWithTlsIsSaid() throws Exception {
+    void reportsTheCauseOfTlsFailures() throws Exception {
         servers = ZooKeeperServer.of(1);
         TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
         TestCertificates stranger = TestCertificates.in(folder.resolve("other-ca"));
@@ -342,7 +354,7 @@ class ExternalZooKeeperIT {
             awaitWritten(dcs, "1");
         }
         try (Dcs dcs = connect(secure, with(right, "cacert", stranger.ca().toString()))) {
-            assertSoonSaid(
+            assertEventuallyFailsWith(
                     DcsRefusedException.class,
                     dcs,
                     "zookeeper.cacert",
@@ -350,16 +362,17 @@ class ExternalZooKeeperIT {
                     secure);
         }
         try (Dcs dcs = connect("localhost:" + servers.securePort(1), right)) {
-            assertSoonSaid(DcsRefusedException.class, dcs, "zookeeper.hosts", "localhost", "not for that name");
+            assertEventuallyFailsWith(
+                    DcsRefusedException.class, dcs, "zookeeper.hosts", "localhost", "does not match the host name");
         }
         try (Dcs dcs = connect(secure, tls(authority.ca(), foreign))) {
-            assertSoonSaid(DcsRefusedException.class, dcs, "zookeeper.cert", "zookeeper.key", secure);
+            assertEventuallyFailsWith(DcsRefusedException.class, dcs, "zookeeper.cert", "zookeeper.key", secure);
         }
         try (Dcs dcs = connect(servers.hosts().get(0), right)) {
-            assertSoonSaid(DcsUnavailableException.class, dcs, "zookeeper.use_ssl", "secureClientPort");
+            assertEventuallyFailsWith(DcsUnavailableException.class, dcs, "zookeeper.use_ssl", "secureClientPort");
         }
         try (Dcs dcs = connect(secure, Map.of())) {
-            assertSoonSaid(DcsUnavailableException.class, dcs, "zookeeper.use_ssl");
+            assertEventuallyFailsWith(DcsUnavailableException.class, dcs, "zookeeper.use_ssl");
         }
         Map<String, Object> unverified = with(tls(stranger.ca(), agent), "verify", false);
         try (Dcs dcs = connect("localhost:" + servers.securePort(1), unverified)) {
@@ -368,7 +381,7 @@ class ExternalZooKeeperIT {
     }
 
     @Test
-    void anEncryptedKeyIsOpenedAndNewCertificatesAreRead() throws Exception {
+    void decryptsAnEncryptedKeyAndReloadsCertificates() throws Exception {
         servers = ZooKeeperServer.of(1);
         TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
         TestCertificates.Issued agent = authority.issue("agent");
@@ -397,13 +410,13 @@ class ExternalZooKeeperIT {
         try (TcpProxy network = new TcpProxy(servers.securePort(1));
                 Dcs dcs = connect("127.0.0.1:" + network.port(), right)) {
             awaitWritten(dcs, "1");
-            // The old certificate is replaced, so a connection can only be made with the new one.
+            // Replace the certificate and key files, then force a reconnection, which should use the new files.
             TestCertificates.Issued next = authority.issue("agent-next");
             Files.copy(next.certificate(), agent.certificate(), java.nio.file.StandardCopyOption.REPLACE_EXISTING);
             Files.delete(encrypted);
             Files.copy(next.key(), encrypted);
             network.drop();
-            network.pass();
+            network.restore();
             awaitWritten(dcs, "2");
         }
     }

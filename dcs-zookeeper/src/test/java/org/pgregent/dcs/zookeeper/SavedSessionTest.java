@@ -36,14 +36,14 @@ class SavedSessionTest {
     }
 
     @Test
-    void theLatestCounts() throws Exception {
+    void theLastWrittenSessionWins() throws Exception {
         SESSION.write(dir);
         new SavedSession(5, new byte[16], Duration.ofSeconds(10)).write(dir);
         assertThat(SavedSession.read(dir).orElseThrow().id()).isEqualTo(5);
     }
 
     @Test
-    void aCopyOnAnotherMachineDoesNotGoOnWithIt() throws Exception {
+    void ignoresASessionSavedOnAnotherMachine() throws Exception {
         Path here = Files.writeString(dir.resolve("here"), "1234\n");
         Path there = Files.writeString(dir.resolve("there"), "5678\n");
         SESSION.write(dir, here);

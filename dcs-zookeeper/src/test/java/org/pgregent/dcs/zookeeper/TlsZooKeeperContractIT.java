@@ -8,8 +8,8 @@ import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TestCertificates;
 
 /**
- * Runs the store contract on one server from Debian's package, with TLS and client certificates, below a chroot, on nodes with
- * ACLs.
+ * Runs the DCS contract tests against one ZooKeeper server from the Debian package, with TLS, client certificates, a
+ * chroot and ACLs.
  */
 @Tag("long")
 class TlsZooKeeperContractIT extends DcsContract {

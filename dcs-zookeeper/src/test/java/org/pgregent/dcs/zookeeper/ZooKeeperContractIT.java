@@ -8,8 +8,9 @@ import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
-/** Runs the store contract on three embedded servers with a secret. */
+/** Runs the DCS contract tests against three embedded ZooKeeper servers with a shared secret. */
 class ZooKeeperContractIT extends DcsContract {
 
     @Override
@@ -41,7 +42,7 @@ class ZooKeeperContractIT extends DcsContract {
 
         @Override
         public Duration recoveryTime() {
-            return Ensemble.PATIENCE;
+            return Ensemble.WAIT_TIMEOUT;
         }
 
         @Override

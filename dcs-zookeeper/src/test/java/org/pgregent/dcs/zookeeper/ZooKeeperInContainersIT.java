@@ -15,13 +15,14 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.testkit.ContainerFixture;
 import org.pgregent.dcs.testkit.DcsContractInContainers;
 import org.pgregent.dcs.testkit.Docker;
 import org.testcontainers.containers.GenericContainer;
 import org.testcontainers.images.builder.Transferable;
 
-/** Runs the store contract on ZooKeeper in Docker. */
+/** Runs the DCS contract tests against ZooKeeper in Docker containers. */
 @Tag("long")
 class ZooKeeperInContainersIT extends DcsContractInContainers {
 
@@ -98,9 +99,9 @@ class ZooKeeperInContainersIT extends DcsContractInContainers {
         }
 
         @Override
-        protected boolean leads(GenericContainer<?> server) {
+        protected boolean isLeader(GenericContainer<?> server) {
             try {
-                return ServerStatus.ask(HostPort.parse(address(server)), Optional.empty(), 1000)
+                return ServerStatus.query(HostPort.parse(address(server), 2181), Optional.empty(), 1000)
                         .contains("Mode: leader");
             } catch (IOException silent) {
                 return false;

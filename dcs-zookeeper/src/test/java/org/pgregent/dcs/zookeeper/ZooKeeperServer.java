@@ -14,30 +14,32 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.testkit.TestCertificates;
 
 /**
- * ZooKeeper from Debian's package, one server or an ensemble, each a process on loopback in its own folder. Users who do not
- * embed ZooKeeper have such servers: another version than the embedded one, started separately.
+ * Runs a single ZooKeeper server or an ensemble from the Debian package. Each server is a process on the loopback
+ * interface with its own directory. This represents an external ZooKeeper installation: started separately, and of a
+ * different version than the embedded one.
  */
 public final class ZooKeeperServer implements AutoCloseable {
 
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration WAIT_TIMEOUT = Duration.ofSeconds(60);
     private static final Path JAR = Path.of("/usr/share/java/zookeeper.jar");
     private static final String MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
 
     private record Ports(int client, int secure, int peer, int election) {}
 
-    /** The proxies between two servers. */
-    private record Way(int from, int to, TcpProxy peer, TcpProxy election) {}
+    /** The proxies for quorum and election traffic from one server to another. */
+    private record PeerLink(int from, int to, TcpProxy peer, TcpProxy election) {}
 
     private final Path folder;
     private final List<Ports> ports = new ArrayList<>();
     private final List<Optional<ServerProcess>> processes = new ArrayList<>();
-    private final List<Way> ways = new ArrayList<>();
+    private final List<PeerLink> links = new ArrayList<>();
     private final Map<String, String> settings = new LinkedHashMap<>();
     private Optional<TestCertificates.Issued> certificate = Optional.empty();
 
@@ -52,12 +54,12 @@ public final class ZooKeeperServer implements AutoCloseable {
             for (int to = 1; to <= size; to++) {
                 if (from != to) {
                     Ports target = ports.get(to - 1);
-                    ways.add(new Way(from, to, new TcpProxy(target.peer), new TcpProxy(target.election)));
+                    links.add(new PeerLink(from, to, new TcpProxy(target.peer), new TcpProxy(target.election)));
                 }
             }
         }
-        // Longer than any test freezes a server.
-        // This version of ZooKeeper does not always recover when a follower comes back that it had given up.
+        // Set initLimit and syncLimit to 10 s, longer than any test freezes a server, so that the leader never drops a
+        // frozen follower. This ZooKeeper version does not always recover when a dropped follower returns.
         with("tickTime", "500").with("initLimit", "20").with("syncLimit", "20");
         with("admin.enableServer", "false").with("4lw.commands.whitelist", "srvr,mntr");
         with("maxSessionTimeout", "300000").with("forceSync", "no");
@@ -68,20 +70,20 @@ public final class ZooKeeperServer implements AutoCloseable {
         return new ZooKeeperServer(Files.createTempDirectory("pgregent-zookeeper"), size);
     }
 
-    /** Sets a line of the servers' configuration. It takes effect at the next start. */
+    /** Sets a {@code zoo.cfg} parameter for all servers. It takes effect at the next start. */
     public ZooKeeperServer with(String key, String value) {
         settings.put(key, value);
         return this;
     }
 
-    /** Adds a TLS port for clients beside the plain one. It takes effect at the next start. */
-    public ZooKeeperServer withTls(TestCertificates authority, TestCertificates.Issued issued, String clientAuth) {
+    /** Adds a TLS client port in addition to the plaintext port. It takes effect at the next start. */
+    public ZooKeeperServer withTls(TestCertificates ca, TestCertificates.Issued issued, String clientAuth) {
         certificate = Optional.of(issued);
         return with("serverCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory")
                 .with("ssl.enabledProtocols", "TLSv1.3,TLSv1.2")
                 .with("ssl.clientAuth", clientAuth)
                 .with("ssl.trustStore.type", "PEM")
-                .with("ssl.trustStore.location", authority.ca().toString())
+                .with("ssl.trustStore.location", ca.ca().toString())
                 .with("ssl.keyStore.type", "PEM");
     }
 
@@ -93,12 +95,12 @@ public final class ZooKeeperServer implements AutoCloseable {
         return ports.size();
     }
 
-    /** The address of each server for clients. */
+    /** Returns the plaintext client address of each server. */
     public List<String> hosts() {
         return ports.stream().map(each -> "127.0.0.1:" + each.client).toList();
     }
 
-    /** The address of each server for clients with TLS. */
+    /** Returns the TLS client address of each server. */
     public List<String> secureHosts() {
         return ports.stream().map(each -> "127.0.0.1:" + each.secure).toList();
     }
@@ -111,7 +113,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         return ports.get(server - 1).secure;
     }
 
-    /** Starts all servers and waits until they serve. */
+    /** Starts all servers and waits until they accept requests. */
     public ZooKeeperServer started() throws IOException, InterruptedException {
         startAll();
         awaitServing();
@@ -124,7 +126,9 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
     }
 
-    /** @param server counted from 1 */
+    /**
+     * @param server the server number, starting at 1
+     */
     public void start(int server) throws IOException {
         if (!Files.isReadable(JAR)) {
             throw new IOException(JAR + " is missing: install Debian's package zookeeper (bin/test does)");
@@ -145,7 +149,10 @@ public final class ZooKeeperServer implements AutoCloseable {
         processes.set(server - 1, Optional.of(ServerProcess.start("zookeeper" + server, own, command)));
     }
 
-    /** ZooKeeper's jar lists its libraries, except a logger and some parts of Netty that only TLS needs. */
+    /**
+     * Returns the server's class path: zookeeper.jar, whose manifest pulls in most dependencies, plus the two things
+     * that the manifest omits, a logger and the Netty modules for TLS.
+     */
     private static String classPath() {
         List<String> more = List.of(
                 "netty-codec.jar", "netty-resolver.jar", "netty-transport-native-unix-common.jar", "slf4j-simple.jar");
@@ -173,35 +180,35 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
         if (size() > 1) {
             for (int i = 1; i <= size(); i++) {
-                text.append("server.%d=127.0.0.1:%s\n".formatted(i, reached(server, i)));
+                text.append("server.%d=127.0.0.1:%s\n".formatted(i, peerPortsSeenFrom(server, i)));
             }
         }
         return text.toString();
     }
 
-    private String reached(int from, int to) {
-        return ways.stream()
-                .filter(way -> way.from == from && way.to == to)
-                .map(way -> way.peer.port() + ":" + way.election.port())
+    private String peerPortsSeenFrom(int from, int to) {
+        return links.stream()
+                .filter(link -> link.from == from && link.to == to)
+                .map(link -> link.peer.port() + ":" + link.election.port())
                 .findFirst()
                 .orElseGet(() -> ports.get(to - 1).peer + ":" + ports.get(to - 1).election);
     }
 
     /** Isolates this server from the others. Its clients still reach it. */
     public void isolate(int server) {
-        for (Way way : ways) {
-            if (way.from == server || way.to == server) {
-                way.peer.blackHole();
-                way.election.blackHole();
+        for (PeerLink link : links) {
+            if (link.from == server || link.to == server) {
+                link.peer.blackHole();
+                link.election.blackHole();
             }
         }
     }
 
-    /** Ends {@link #isolate}. */
+    /** Restores the connections that {@link #isolate} has cut. */
     public void reconnect() throws IOException {
-        for (Way way : ways) {
-            way.peer.pass();
-            way.election.pass();
+        for (PeerLink link : links) {
+            link.peer.restore();
+            link.election.restore();
         }
     }
 
@@ -213,7 +220,7 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     public void awaitServing(int server) throws InterruptedException, IOException {
         HostPort at = new HostPort("127.0.0.1", clientPort(server));
-        long end = System.nanoTime() + PATIENCE.toNanos();
+        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         while (ServerStatus.of(at, Optional.empty(), Duration.ofSeconds(1)) != ServerStatus.SERVING) {
             ServerProcess process = process(server);
             if (!process.alive() || System.nanoTime() - end > 0) {
@@ -223,9 +230,9 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
     }
 
-    /** The number of the leading server, as the servers report it. */
+    /** Waits until a server reports that it is the leader (or standalone), and returns its number. */
     public int leader() throws InterruptedException, IOException {
-        long end = System.nanoTime() + PATIENCE.toNanos();
+        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         while (System.nanoTime() - end < 0) {
             for (int server = 1; server <= size(); server++) {
                 if (mode(server).equals("leader") || mode(server).equals("standalone")) {
@@ -239,7 +246,7 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     private String mode(int server) {
         try {
-            return ServerStatus.ask(new HostPort("127.0.0.1", clientPort(server)), Optional.empty(), 1000)
+            return ServerStatus.query(new HostPort("127.0.0.1", clientPort(server)), Optional.empty(), 1000)
                     .lines()
                     .filter(line -> line.startsWith("Mode: "))
                     .map(line -> line.substring("Mode: ".length()))
@@ -279,9 +286,9 @@ public final class ZooKeeperServer implements AutoCloseable {
     @Override
     public void close() throws IOException {
         all().forEach(ServerProcess::close);
-        for (Way way : ways) {
-            way.peer.close();
-            way.election.close();
+        for (PeerLink link : links) {
+            link.peer.close();
+            link.election.close();
         }
         try (Stream<Path> files = Files.walk(folder)) {
             files.sorted(Comparator.reverseOrder()).forEach(path -> {

@@ -23,7 +23,9 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 
 class ZooKeeperSettingsTest {
 
@@ -31,10 +33,10 @@ class ZooKeeperSettingsTest {
         return ZooKeeperSettings.parse("zookeeper", settings, EmbeddedSettings.parse("zookeeper", settings));
     }
 
-    private static void assertRefused(Map<String, Object> settings, String... words) {
+    private static void assertRefused(Map<String, Object> settings, String... fragments) {
         assertThatThrownBy(() -> parse(settings))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContainingAll(words);
+                .hasMessageContainingAll(fragments);
     }
 
     private static Map<String, Object> with(Map<String, Object> settings, String key, Object value) {
@@ -43,7 +45,7 @@ class ZooKeeperSettingsTest {
         return changed;
     }
 
-    private static final Map<String, Object> OUTSIDE = Map.of("hosts", "z1");
+    private static final Map<String, Object> EXTERNAL = Map.of("hosts", "z1");
 
     private static Map<String, Object> embedded(Object id, String host, String secret) {
         Map<String, Object> embedded = new HashMap<>(Map.of(
@@ -72,7 +74,7 @@ class ZooKeeperSettingsTest {
 
     @Test
     void hasTheUsualDefaults() throws Exception {
-        ZooKeeperSettings settings = parse(OUTSIDE);
+        ZooKeeperSettings settings = parse(EXTERNAL);
         assertThat(settings.hosts()).containsExactly(new HostPort("z1", 2181));
         assertThat(settings.authData()).isEmpty();
         assertThat(settings.acls()).isEqualTo(ZooDefs.Ids.OPEN_ACL_UNSAFE);
@@ -84,7 +86,7 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void takesHostsAsAListOrAText() throws Exception {
+    void parsesHostsAsAListOrAString() throws Exception {
         List<HostPort> expected = List.of(new HostPort("z1", 2181), new HostPort("::1", 2182), new HostPort("z3", 1));
         assertThat(parse(Map.of("hosts", List.of("z1:2181", "[::1]:2182", "z3:1")))
                         .hosts())
@@ -95,7 +97,7 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void takesAclsAndAuth() throws Exception {
+    void parsesAclsAndAuthData() throws Exception {
         ZooKeeperSettings settings = parse(Map.of(
                 "hosts",
                 "z1",
@@ -114,27 +116,28 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void unknownKeysAreNoError() throws Exception {
-        assertThat(parse(with(OUTSIDE, "colour", "blue")).hosts()).hasSize(1);
+    void ignoresUnknownKeys() throws Exception {
+        assertThat(parse(with(EXTERNAL, "colour", "blue")).hosts()).hasSize(1);
     }
 
     @Test
-    void refusesWhatItCannotDo() {
+    void rejectsInvalidSettings() {
         assertRefused(Map.of(), "zookeeper.hosts", "missing");
         assertRefused(Map.of("hosts", " , "), "zookeeper.hosts", "empty");
         assertRefused(Map.of("hosts", "z1:x"), "zookeeper.hosts", "z1:x");
         assertRefused(Map.of("hosts", "z1:70000"), "zookeeper.hosts", "65535");
-        assertRefused(with(OUTSIDE, "use_ssl", "maybe"), "zookeeper.use_ssl");
-        assertRefused(with(OUTSIDE, "set_acls", Map.of("a", List.of("EAT"))), "zookeeper.set_acls", "EAT");
-        assertRefused(with(OUTSIDE, "set_acls", Map.of()), "zookeeper.set_acls");
-        assertRefused(with(OUTSIDE, "auth_data", "x"), "zookeeper.auth_data");
-        assertRefused(with(OUTSIDE, "tick_time", "soon"), "zookeeper.tick_time");
-        assertRefused(with(OUTSIDE, "tick_time", 1), "zookeeper.tick_time");
+        assertRefused(with(EXTERNAL, "use_ssl", "maybe"), "zookeeper.use_ssl");
+        assertRefused(with(EXTERNAL, "set_acls", Map.of("a", List.of("EAT"))), "zookeeper.set_acls", "EAT");
+        assertRefused(with(EXTERNAL, "set_acls", Map.of()), "zookeeper.set_acls");
+        assertRefused(with(EXTERNAL, "auth_data", "x"), "zookeeper.auth_data");
+        assertRefused(with(EXTERNAL, "tick_time", "soon"), "zookeeper.tick_time");
+        assertRefused(with(EXTERNAL, "tick_time", 1), "zookeeper.tick_time");
     }
 
     @Test
     void ignoresTlsFilesWithoutTls() throws Exception {
-        assertThat(parse(with(with(OUTSIDE, "use_ssl", false), "cacert", "/ca")).hosts())
+        assertThat(parse(with(with(EXTERNAL, "use_ssl", false), "cacert", "/ca"))
+                        .hosts())
                 .hasSize(1);
     }
 
@@ -148,7 +151,7 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void aSecretClosesTheTreeAndStaysSecret() throws Exception {
+    void aSecretRestrictsTheAclsAndIsNeverRevealed() throws Exception {
         String secret = "0123456789abcdef";
         ZooKeeperSettings settings = parse(embedded("1", "127.0.0.1", secret));
         assertThat(settings.acls()).isEqualTo(ZooDefs.Ids.CREATOR_ALL_ACL);
@@ -164,7 +167,7 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void offLoopbackItNeedsASecret() throws Exception {
+    void requiresASecretForNonLoopbackAddresses() throws Exception {
         assertRefused(embedded(1, "192.0.2.1", null), "zookeeper.embedded.secret", "192.0.2.1", "set the same secret");
         assertRefused(embedded(1, "192.0.2.1", "short"), "zookeeper.embedded.secret", "16");
         assertThat(parse(embedded(1, "192.0.2.1", "0123456789abcdef")).hosts()).hasSize(3);
@@ -189,13 +192,13 @@ class ZooKeeperSettingsTest {
         assertRefused(Map.of("embedded", Map.of("idd", 1)), "zookeeper.embedded.idd");
         assertRefused(
                 Map.of("embedded", Map.of("id", 1, "data_dir", "/d", "servers", Map.of(1, "127.0.0.1:1:2:1"))),
-                "zookeeper.embedded.servers.1 is '127.0.0.1:1:2:1', and 127.0.0.1:1 is there twice",
+                "zookeeper.embedded.servers.1 is '127.0.0.1:1:2:1', and 127.0.0.1:1 is used twice",
                 "three ports of its own");
         assertRefused(with(embedded(1, "127.0.0.1", null), "tick_time", 1), "zookeeper.tick_time", "embedded");
     }
 
     @Test
-    void allThatIsWrongWithAnEmbeddedServerIsSaidAtOnceOneALine() {
+    void reportsAllEmbeddedSettingErrorsAtOnceOnePerLine() {
         assertThatThrownBy(() -> parse(Map.of(
                         "embedded",
                         Map.of(
@@ -222,9 +225,9 @@ class ZooKeeperSettingsTest {
                 .satisfies(text -> assertThat(text).doesNotContain("s3cret"));
     }
 
-    /** A check of the configuration must not create a quorum. */
+    /** Validating the configuration must not start an embedded server or create its data directory. */
     @Test
-    void checkingStartsNoServer(@TempDir Path folder) throws Exception {
+    void validationStartsNoServer(@TempDir Path folder) throws Exception {
         Path data = folder.resolve("data");
         int port = FreePorts.take();
         Map<String, Object> embedded =
@@ -237,7 +240,7 @@ class ZooKeeperSettingsTest {
     }
 
     @Test
-    void listensNowhereElse() {
+    void bindsOnlyToTheConfiguredAddress() {
         assertThat(EmbeddedSettings.Server.parse("db1:1:2:3").line("participant", true))
                 .isEqualTo("db1:1:2:participant;db1:3");
         assertThat(EmbeddedSettings.Server.parse("[::1]:1:2:3").line("participant", true))

@@ -31,27 +31,24 @@ import org.slf4j.MarkerFactory;
 import org.slf4j.event.Level;
 
 /**
- * The loop: a lease in hand is kept, the world is read, one action is decided and done, this member is published.
- *
- * <p>{@link #step} is called by one thread only, again after the time it returned or as soon as the ports' waker ran. {@link Budget}
- * limits how long it blocks. {@link #requestShutdown}, {@link #orders} and
- * {@link #statusBoard} may be used from any thread.
+ * The HA loop. Each cycle renews the lease, reads the DCS and the local node, decides on one action, executes it, and
+ * updates the member key. A single thread calls {@link #step}, and again after the returned delay or when
+ * {@link Ports#waker} has run. {@link #requestShutdown}, {@link #requests} and {@link #statusBoard} are thread-safe.
  */
 public final class Agent implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(Agent.class);
 
-    /** Marks lines that repeat with each pass; the log may leave them out if nothing changed. */
+    /** Marks log lines that repeat in every HA cycle, so that the logger can suppress duplicates. */
     private static final Marker HEARTBEAT = MarkerFactory.getMarker("heartbeat");
 
-    /** An effect that failed is not tried again at once, but soon enough for an election. */
-    private static final Duration RETRY_FIRST = Duration.ofMillis(100);
+    /** The initial delay before a failed action is retried. It is short enough not to hold up a leader election. */
+    private static final Duration INITIAL_RETRY_DELAY = Duration.ofMillis(100);
 
-    private static final Duration RETRY_MOST = Duration.ofSeconds(1);
+    private static final Duration MAX_RETRY_DELAY = Duration.ofSeconds(1);
 
-    private static final Duration LEAST_PASS = Duration.ofMillis(300);
+    private static final Duration MIN_CYCLE_TIME = Duration.ofMillis(300);
 
-    /** The agent's own version, published beside Patroni's. */
     public static final String OWN_VERSION = "0.1.0";
 
     private final Ports ports;
@@ -59,16 +56,16 @@ public final class Agent implements AutoCloseable {
     private final StatusBoard board = new StatusBoard();
     private final ConfigWarnings warnings = new ConfigWarnings();
     private final StallWarnings stalls = new StallWarnings();
-    private final OrderBoard orders;
+    private final PendingRequests requests;
     private final ClusterReader clusterReader;
     private final NodeReader nodeReader;
     private final MemberWriter memberWriter;
     private final LeaseKeeper lease;
-    private final Budget budget;
+    private final CycleBudget budget;
     private final TaskRunner tasks;
     private final GuardKeeper guard;
-    private final Effects effects;
-    private final ClusterNote note;
+    private final ActionExecutor effects;
+    private final MembershipRecord membershipRecord;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
     private volatile boolean shutdownRequested;
@@ -77,21 +74,21 @@ public final class Agent implements AutoCloseable {
     private DynamicConfig config;
     private Settings settings;
     private Memory memory;
-    private CallbackState told = CallbackState.NOTHING;
+    private CallbackState callbackState = CallbackState.NOTHING;
     private boolean lastSeenWritable;
-    private Duration retryPause = RETRY_FIRST;
+    private Duration retryPause = INITIAL_RETRY_DELAY;
 
     /**
-     * The view on which the members were asked, while the DCS is slow. Their answers are judged on this view, because they would be too old
-     * after another read.
+     * The cluster state for which the other members were queried while the DCS is slow. The next cycle reuses this
+     * state, because the members' answers would be outdated after another slow DCS read.
      */
-    private Optional<ClusterView> askedOn = Optional.empty();
+    private Optional<ClusterView> clusterAtPeerQuery = Optional.empty();
 
     public Agent(LocalNode local, Ports ports) {
         this(local, ports, RuleBook.RULES, LastMomentCheck::rightAndGuard);
     }
 
-    /** For trials of what happens when a rule or the check is missing. */
+    /** A constructor for tests, which can omit an HA rule or replace the {@link LastMomentCheck}. */
     Agent(LocalNode local, Ports ports, List<Rule> rules, LastMomentCheck check) {
         this.local = local;
         this.ports = ports;
@@ -99,25 +96,34 @@ public final class Agent implements AutoCloseable {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         this.clusterReader = new ClusterReader(ports.dcs(), layout, ports.clock());
         this.lease = new LeaseKeeper(ports.dcs(), ports.clock());
-        this.budget =
-                new Budget(ports.clock(), () -> holdsTheKey() ? lease.view().writeRight() : WriteRight.NONE);
+        this.budget = new CycleBudget(
+                ports.clock(), () -> holdsLeaderKey() ? lease.view().writeRight() : WriteRight.NONE);
         this.tasks = new TaskRunner(ports.tasks(), ports.clock(), ports.waker());
         PeerKeeper peers = new PeerKeeper(ports.peers(), ports.clock(), ports.waker());
         this.memberWriter = new MemberWriter(
                 ports.dcs(), layout, ports.clock(), new MemberFields(() -> this.local.addresses(), OWN_VERSION));
         this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
-        this.orders = new OrderBoard(ports.waker());
-        PostgresWork work = new PostgresWork(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
-        this.note = new ClusterNote(ports.postgres(), layout.base());
+        this.requests = new PendingRequests(ports.waker());
+        PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
+        this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
-                () -> this.local, ports.postgres(), ports.deadman(), lease, tasks, peers, failsafe, work, orders, note);
-        this.guard = new GuardKeeper(ports.deadman(), lease, failsafe);
-        this.effects = new Effects(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, orders);
+                () -> this.local,
+                ports.postgres(),
+                ports.guard(),
+                lease,
+                tasks,
+                peers,
+                failsafe,
+                work,
+                requests,
+                membershipRecord);
+        this.guard = new GuardKeeper(ports.guard(), lease, failsafe);
+        this.effects = new ActionExecutor(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests);
         this.config = new DynamicConfig(
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
         this.settings = settingsOf(config, local);
         this.memory = Memory.startingAt(ports.clock().monotonicNanos());
-        this.watch = ports.dcs().watch(layout.wakingKeys(), ports.waker());
+        this.watch = ports.dcs().watch(layout.watchedKeys(), ports.waker());
         ports.postgres().onExit(ports.waker());
         ports.postgres().onStall(ports.waker());
     }
@@ -126,105 +132,100 @@ public final class Agent implements AutoCloseable {
         return board;
     }
 
-    /** Where people place what they ask of this node. */
-    public OrderBoard orders() {
-        return orders;
+    public PendingRequests requests() {
+        return requests;
     }
 
-    public Acceptances acceptances() {
+    public FailsafeResponder acceptances() {
         return failsafe.acceptances();
     }
 
-    /** Asks for a clean end: PostgreSQL is stopped, the key released, and a later pass ends the agent. */
+    /** Makes the following HA cycles stop PostgreSQL, release the leader key and stop the agent. */
     public void requestShutdown() {
         shutdownRequested = true;
         ports.waker().run();
     }
 
-    /**
-     * Takes over what this node's own configuration says now. From any thread; the next pass acts on it.
-     *
-     * @param postgresql own values that win over those of the cluster's section {@code postgresql}
-     */
+    /** Applies reloaded tags and local {@code postgresql} overrides from the next HA cycle on. Thread-safe. */
     public void reconfigure(Tags tags, Map<String, Object> postgresql) {
         local = local.with(tags, postgresql);
         localChanged = true;
         ports.waker().run();
     }
 
-    /** Others find this node's REST interface here from now on. From any thread, but not at once with {@link #reconfigure}. */
-    public void reachedAt(String apiUrl) {
-        local = local.reachedAt(apiUrl);
+    /** Changes the published REST API URL. Any thread may call this, but not concurrently with {@link #reconfigure}. */
+    public void setApiUrl(String apiUrl) {
+        local = local.withApiUrl(apiUrl);
         ports.waker().run();
     }
 
-    /** The same for its PostgreSQL, and for the proxy before that if there is one. */
-    public void postgresAt(String connUrl, Optional<String> proxyUrl) {
-        local = local.postgresAt(connUrl, proxyUrl);
+    /** Changes the published PostgreSQL and proxy URLs. Must not run concurrently with {@link #reconfigure}. */
+    public void setPostgresUrls(String connUrl, Optional<String> proxyUrl) {
+        local = local.withPostgresUrls(connUrl, proxyUrl);
         ports.waker().run();
     }
 
-    /** The exit code, once this agent has ended. No more passes then. */
-    public Optional<Integer> ended() {
-        return effects.ending().map(Effects.Ending::exitCode);
+    /** Returns the exit code once the agent has stopped. {@link #step} must not be called after that. */
+    public Optional<Integer> exitCode() {
+        return effects.exitStatus().map(ActionExecutor.ExitStatus::exitCode);
     }
 
-    public Optional<String> endMessage() {
-        return effects.ending().map(Effects.Ending::message);
+    public Optional<String> exitMessage() {
+        return effects.exitStatus().map(ActionExecutor.ExitStatus::message);
     }
 
-    /** One pass. What the world does wrong is in the views, not thrown. */
+    /** Runs one HA cycle and returns the delay until the next. DCS and PostgreSQL failures are not thrown. */
     public Duration step() {
         if (board.last().isEmpty()) {
-            // The waits after a start count from here, because the caller may have waited for the DCS for long.
+            // Start the HA rules' timers now, so that the wait for the DCS at agent startup does not count.
             memory = Memory.startingAt(ports.clock().monotonicNanos());
         }
         budget.begin(
-                settings, failsafe.timeForPass(settings.ttl(), budget.isSlow()).orElseGet(this::timeForThisPass));
-        ClusterView cluster = askedOn.orElseGet(this::renewAndRead);
+                settings,
+                failsafe.cycleTimeLimit(settings.ttl(), budget.isSlow()).orElseGet(this::cycleTimeLimit));
+        ClusterView cluster = clusterAtPeerQuery.orElseGet(this::renewAndRead);
         readSettings(cluster);
         NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()));
         lastSeenWritable = node.mayBeWritable();
-        tellUsers(cluster, node);
+        runCallbacks(cluster, node);
         Now now = new Now(
                 ports.clock().monotonicNanos(),
                 ports.clock().wall(),
-                ports.chance().getAsLong());
+                ports.randomSeeds().getAsLong());
         Decision decision = decider.decide(cluster, node, settings, now, memory);
-        StatusBoard.Pass pass =
-                new StatusBoard.Pass(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
+        StatusBoard.Cycle pass =
+                new StatusBoard.Cycle(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
         failsafe.decided(pass);
         guard.extend(node.guard());
-        boolean changed = board.show(pass);
+        boolean changed = board.publish(pass);
         log(decision, cluster, changed);
         stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
         memory = decision.memory();
-        boolean done = effects.run(decision.action(), new Effects.Context(cluster, settings, config, budget));
-        boolean asks = decision.action() instanceof Action.AskPeers && askedOn.isEmpty() && budget.isSlow();
+        boolean done = effects.run(decision.action(), new ActionExecutor.Context(cluster, settings, config, budget));
+        boolean asks = decision.action() instanceof Action.AskPeers && clusterAtPeerQuery.isEmpty() && budget.isSlow();
         boolean awaitsAnswers = decision.action() instanceof Action.Wait
-                && askedOn.isPresent()
+                && clusterAtPeerQuery.isPresent()
                 && node.peers().pending();
-        askedOn = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
-        // Others wait for a silent primary only while its member key exists, so the guard must act before it expires.
-        if (askedOn.isEmpty() && !guard.acknowledged().outlives(lease.view().writeRight())) {
+        clusterAtPeerQuery = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
+        // Skip the member key update if the current lease expires before the guard's deadline. The key would vanish
+        // while PostgreSQL may still accept writes, and other members wait for an unresponsive primary only while its
+        // member key exists.
+        if (clusterAtPeerQuery.isEmpty()
+                && !guard.acknowledged().outlives(lease.view().writeRight())) {
             publish(cluster, node, decision, done);
         }
-        note.keep(cluster, node);
-        if (effects.ending().isPresent()) {
-            end();
+        membershipRecord.update(cluster, node);
+        if (effects.exitStatus().isPresent()) {
+            prepareExit();
         }
         Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
-        return budget.end(failsafe.sleep(untilTheStop(sleep, decision, now)));
+        return budget.end(failsafe.sleep(capSleepAtLease(sleep, decision, now)));
     }
 
-    /**
-     * Lets this node answer a primary in failsafe mode, for a caller that waits for the DCS before the first {@link #step}.
-     *
-     * @param lastKnown what a former process has saved
-     */
+    /** Lets this node answer failsafe requests before the first {@link #step}, using a saved cluster state. */
     public void prepareForFailsafeRequests(ClusterView lastKnown) {
         board.remember(lastKnown);
-        acceptances().observed(lastKnown, readNode(settings.retryTimeout()), settings, false);
+        acceptances().updateState(lastKnown, readNode(settings.retryTimeout()), settings, false);
     }
 
     private NodeView readNode(Duration timeout) {
@@ -232,29 +233,29 @@ public final class Agent implements AutoCloseable {
     }
 
     private ClusterView renewAndRead() {
-        boolean leading = holdsTheKey();
-        boolean renewed = memory.leader().letsLeaseEnd()
-                ? lease.letEnd(budget.forRenewal())
+        boolean leading = holdsLeaderKey();
+        boolean renewed = memory.leader().letsLeaseExpire()
+                ? lease.letExpire(budget.forRenewal())
                 : lease.renewIfDue(
                         settings, leading || lastSeenWritable, budget.isRenewalUrgent(), budget.forRenewal());
         if (renewed && leading && guard.isArmed()) {
             guard.arm();
         }
         if (renewed && leading && budget.isSlow()) {
-            // The limit of this pass came from the previous renewal, and could leave no time for the read.
+            // Recompute this cycle's time limit from the renewed lease; the old one may be too short to read the DCS.
             budget.begin(settings, lease.left());
         }
-        return clusterReader.read(budget.next());
+        return clusterReader.read(budget.nextTimeout());
     }
 
-    /** Whether the leader key was attached to the present lease when the DCS last answered. */
-    private boolean holdsTheKey() {
+    /** Whether the leader key was attached to this node's current lease when the DCS last answered. */
+    private boolean holdsLeaderKey() {
         return memory.leader().lease().isPresent()
                 && memory.leader().lease().equals(lease.view().id());
     }
 
-    /** Shortens the sleep by the time this pass took after its decision, so that a primary wakes in time to stop. */
-    private Duration untilTheStop(Duration sleep, Decision decision, Now decided) {
+    /** Caps a primary's sleep at the time left on its lease, so that the agent wakes in time to stop PostgreSQL. */
+    private Duration capSleepAtLease(Duration sleep, Decision decision, Now decided) {
         boolean writes = lastSeenWritable
                 || decision.action() instanceof Action.Task task && task.kind().makesWritable();
         Duration left = lease.left().plusMillis(20);
@@ -263,34 +264,36 @@ public final class Agent implements AutoCloseable {
                 : sleep;
     }
 
-    private void tellUsers(ClusterView cluster, NodeView node) {
-        CallbackState.Next next = told.after(cluster, node, settings.paused());
-        told = next.told();
-        next.callback().ifPresent(callback -> ports.scripts().tell(settings.postgres(), callback));
+    private void runCallbacks(ClusterView cluster, NodeView node) {
+        CallbackState.Next next = callbackState.after(cluster, node, settings.paused());
+        callbackState = next.reported();
+        next.callback().ifPresent(callback -> ports.scripts().runCallback(settings.postgres(), callback));
     }
 
     /**
-     * No pass lasts longer than a ttl, or than until a primary must begin to stop. When that time has come, a pass
-     * of a node that may be writable waits for no call: two calls to a silent store would use up the whole stop margin.
+     * Returns the time limit of an HA cycle: one ttl or, on a primary, the time until PostgreSQL must begin to stop.
+     * Once that time has passed, the limit is very short, so that an unresponsive DCS cannot delay the stop.
      */
-    private Duration timeForThisPass() {
+    private Duration cycleTimeLimit() {
         long now = ports.clock().monotonicNanos();
         Duration left = lease.view().writeRight().leftAt(now);
-        boolean leads = holdsTheKey() && lease.view().isHeld();
+        boolean leads = holdsLeaderKey() && lease.view().isHeld();
         if (!leads && lastSeenWritable) {
-            // A former process of this agent led: only the guard knows until when PostgreSQL may write.
-            WriteRight adopted = ports.deadman().observe().writeRight(SafeTimes.of(settings.ttl()));
+            // PostgreSQL may be writable without our lease, as after an agent restart: use the guard's deadline.
+            WriteRight adopted = ports.guard().observe().writeRight(SafeTimes.of(settings.ttl()));
             left = adopted.exists() ? adopted.leftAt(now) : settings.retryTimeout();
         } else if (!leads || (left.isZero() && !lastSeenWritable)) {
-            // If the guard is not disarmed before its deadline, a hardware watchdog resets the machine.
-            return guard.isAboutToEnd(now, SafeTimes.of(settings.ttl())) ? LEAST_PASS : settings.ttl();
+            // Keep the cycle short if the guard's deadline is near: unless the agent clears that deadline in time, a
+            // hardware watchdog resets the machine.
+            return guard.isDeadlineNear(now, SafeTimes.of(settings.ttl())) ? MIN_CYCLE_TIME : settings.ttl();
         }
-        // With a lease of 2 s the guard acts 250 ms after the stop is due, and the pass must have ended by then.
+        // The minimum cycle time must be less than the gap between the agent stopping PostgreSQL and the guard killing
+        // it, or the guard would act first. With a 2 s lease, that gap is only 250 ms.
         Duration least = lease.view()
                 .times()
                 .map(times -> times.killMargin().multipliedBy(4).dividedBy(5))
-                .filter(room -> room.compareTo(LEAST_PASS) < 0)
-                .orElse(LEAST_PASS);
+                .filter(room -> room.compareTo(MIN_CYCLE_TIME) < 0)
+                .orElse(MIN_CYCLE_TIME);
         return left.compareTo(least) > 0 ? left : least;
     }
 
@@ -312,10 +315,9 @@ public final class Agent implements AutoCloseable {
         if (again) {
             settings = settingsOf(config, local);
         }
-        warnings.tell(settings, lease.view());
+        warnings.logChanges(settings, lease.view());
     }
 
-    /** A changed mind at INFO, the same again at DEBUG. */
     private void log(Decision decision, ClusterView cluster, boolean changed) {
         Level level = changed ? Level.INFO : Level.DEBUG;
         boolean idle = decision.because().startsWith("no action. ");
@@ -328,7 +330,6 @@ public final class Agent implements AutoCloseable {
         LOG.atLevel(level).addMarker(HEARTBEAT).log("{}{}", settings.paused() ? "PAUSE: " : "", decision.because());
     }
 
-    /** Whether this node has the leader key after this pass. */
     private static boolean leads(Decision decision, boolean done) {
         Action action = decision.action();
         if (action instanceof Action.AcquireLeadership || action instanceof Action.TakeOverLeadership) {
@@ -357,18 +358,18 @@ public final class Agent implements AutoCloseable {
                 settings.paused(),
                 lease.lease(),
                 settings.loopWait(),
-                budget.next());
+                budget.nextTimeout());
     }
 
     private Duration pauseAfterSuccess(Decision decision) {
-        retryPause = RETRY_FIRST;
+        retryPause = INITIAL_RETRY_DELAY;
         return decision.revisitIn();
     }
 
     private Duration pauseAfterFailure(Decision decision) {
         Duration pause = retryPause;
         Duration twice = retryPause.multipliedBy(2);
-        retryPause = twice.compareTo(RETRY_MOST) < 0 ? twice : RETRY_MOST;
+        retryPause = twice.compareTo(MAX_RETRY_DELAY) < 0 ? twice : MAX_RETRY_DELAY;
         Duration left = lease.view().writeRight().leftAt(ports.clock().monotonicNanos());
         boolean pressing = lease.view().isHeld() && left.compareTo(pause) < 0;
         Duration sleep = pressing ? left.plusMillis(20) : pause;
@@ -377,17 +378,17 @@ public final class Agent implements AutoCloseable {
                 : decision.revisitIn();
     }
 
-    /** The guard ends too, unless PostgreSQL may still be writable without an agent. */
-    private void end() {
-        LOG.info("{}", effects.ending().orElseThrow().message());
+    /** Stops the guard when the agent exits, unless PostgreSQL may be writable and the cluster is not paused. */
+    private void prepareExit() {
+        LOG.info("{}", effects.exitStatus().orElseThrow().message());
         boolean writable = readNode(Duration.ofSeconds(3)).mayBeWritable();
         if (!writable || settings.paused()) {
-            ports.deadman().disarm(Duration.ofSeconds(1));
-            ports.deadman().quit(Duration.ofSeconds(2));
+            ports.guard().disarm(Duration.ofSeconds(1));
+            ports.guard().quit(Duration.ofSeconds(2));
         }
     }
 
-    /** Ends the watch. The ports are closed by the caller that made them. */
+    /** Cancels the DCS watch. The caller that created the {@link Ports} closes them. */
     @Override
     public void close() {
         watch.close();

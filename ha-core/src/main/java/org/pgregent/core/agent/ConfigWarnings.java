@@ -13,27 +13,27 @@ import org.slf4j.Marker;
 import org.slf4j.MarkerFactory;
 import org.slf4j.event.Level;
 
-/** Logs each fault of the cluster's configuration once. Used by the agent's thread. */
+/** Logs each problem in the dynamic configuration once. Used only by the HA loop thread. */
 final class ConfigWarnings {
 
     private static final Logger LOG = LoggerFactory.getLogger(Agent.class);
 
-    /** What a person has to mend in the configuration; no fault of this program. */
+    /** Marks log lines about configuration mistakes that the operator must fix, as opposed to bugs in pgregent. */
     private static final Marker CONFIGURATION = MarkerFactory.getMarker("configuration");
 
     private List<String> warned = List.of();
     private Optional<DynamicConfig> refused = Optional.empty();
 
-    void tell(Settings settings, LeaseView lease) {
+    void logChanges(Settings settings, LeaseView lease) {
         List<String> warnings = new ArrayList<>(settings.warnings());
-        lease.times().flatMap(times -> inequality(settings, times)).ifPresent(warnings::add);
+        lease.times().flatMap(times -> timingWarning(settings, times)).ifPresent(warnings::add);
         if (!warnings.equals(warned)) {
             warnings.forEach(warning -> warn(settings, warning));
             warned = List.copyOf(warnings);
         }
     }
 
-    /** A mode that this version lacks leaves the cluster without a successor for its primary: that is more than a warning. */
+    /** Logs a warning, or an error if it is about an unsupported setting, because that prevents failover. */
     private static void warn(Settings settings, String warning) {
         boolean lacking =
                 !settings.unsupported().isEmpty() && warning.startsWith(String.join(", ", settings.unsupported()));
@@ -44,20 +44,20 @@ final class ConfigWarnings {
         if (refused.equals(Optional.of(offered))) {
             return false;
         }
-        Optional<String> reason = Settings.refusal(offered);
+        Optional<String> reason = Settings.rejectionReason(offered);
         if (reason.isPresent()) {
-            LOG.error("the cluster's new configuration is not used, the one before it stays: {}", reason.get());
+            LOG.error("Ignoring the new dynamic configuration and keeping the previous one: {}", reason.get());
         }
         refused = reason.map(why -> offered);
         return reason.isEmpty();
     }
 
-    private static Optional<String> inequality(Settings settings, SafeTimes times) {
+    private static Optional<String> timingWarning(Settings settings, SafeTimes times) {
         return times.allows(settings.loopWait(), settings.retryTimeout())
                 ? Optional.empty()
                 : Optional.of(
                         ("loop_wait %d s + retry_timeout %d s + %.1f s to stop PostgreSQL do not fit into the lease of"
-                                        + " %.1f s; sleeping %.1f s at most. Raise ttl or lower one of the others.")
+                                        + " %.1f s; HA cycles will be at most %.1f s apart. Raise ttl, or lower loop_wait or retry_timeout.")
                                 .formatted(
                                         settings.loopWait().toSeconds(),
                                         settings.retryTimeout().toSeconds(),

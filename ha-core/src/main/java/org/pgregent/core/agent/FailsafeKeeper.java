@@ -1,6 +1,8 @@
 package org.pgregent.core.agent;
 
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
@@ -12,98 +14,110 @@ import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
 
-/** Runs a primary's failsafe rounds beside the loop, and keeps its passes short enough for them. Used by the agent's thread. */
+/**
+ * Sends a primary's {@code POST /failsafe} requests to all members in the background, and keeps the HA cycles short
+ * enough to leave time for these requests. Used only by the HA loop thread.
+ */
 final class FailsafeKeeper {
 
-    /** A member writes its acceptance to disk before it answers. */
+    /** The minimum timeout of a failsafe request. It allows for the member's disk write before it answers. */
     private static final Duration SHORTEST_TIMEOUT = Duration.ofSeconds(2);
 
-    private static final Duration LEAST = Duration.ofMillis(20);
-    private static final Duration LOOK = Duration.ofSeconds(1);
+    private static final Duration MIN_SHARE = Duration.ofMillis(20);
+    private static final Duration POSTGRES_QUERY_TIMEOUT = Duration.ofSeconds(1);
 
     private final Supplier<LocalNode> local;
     private final Failsafe port;
     private final Clock clock;
     private final Runnable waker;
-    private final Acceptances acceptances;
-    private final AtomicReference<FailsafeView.Round> ended = new AtomicReference<>();
+    private final FailsafeResponder acceptances;
+    private final AtomicReference<FailsafeView.Round> lastRound = new AtomicReference<>();
     private FailsafeMemory memory = FailsafeMemory.NONE;
-    private boolean storeAway;
+    private boolean dcsUnreachable;
 
     FailsafeKeeper(Supplier<LocalNode> local, Failsafe port, Clock clock, Runnable waker) {
         this.local = local;
         this.port = port;
         this.clock = clock;
         this.waker = waker;
-        this.acceptances = new Acceptances(port, clock);
+        this.acceptances = new FailsafeResponder(port, clock);
     }
 
-    Acceptances acceptances() {
+    FailsafeResponder acceptances() {
         return acceptances;
     }
 
     FailsafeView view(PeerAnswers peers) {
-        acceptances.heard(peers);
-        return new FailsafeView(Optional.ofNullable(ended.get()), acceptances.binding());
+        acceptances.releaseDemotedPrimaries(peers);
+        return new FailsafeView(Optional.ofNullable(lastRound.get()), acceptances.activeAcceptances());
     }
 
-    void decided(StatusBoard.Pass pass) {
+    void decided(StatusBoard.Cycle pass) {
         memory = pass.decision().memory().fencing().failsafe();
-        storeAway = !pass.cluster().reachable();
-        acceptances.observed(
+        dcsUnreachable = !pass.cluster().reachable();
+        acceptances.updateState(
                 pass.cluster(),
                 pass.node(),
                 pass.settings(),
                 pass.decision().memory().leader().lease().isPresent());
     }
 
-    /** As of the last decision. */
+    /** Returns the permission to accept writes that failsafe mode gave this primary, as of the last HA cycle. */
     WriteRight right() {
         return memory.right();
     }
 
-    void ask(Action.AskFailsafe ask, Duration memberTimeout) {
+    void startRound(Action.AskFailsafe ask, Duration memberTimeout) {
         Duration timeout = memberTimeout.compareTo(SHORTEST_TIMEOUT) > 0 ? memberTimeout : SHORTEST_TIMEOUT;
         LocalNode me = local.get();
         Failsafe.Call call = new Failsafe.Call(me.name(), me.connUrl(), me.apiUrl(), ask.slots());
-        port.ask(ask.members(), call, timeout, accepted -> {
+        port.sendToMembers(ask.members(), call, timeout, accepted -> {
             FailsafeView.Round round = new FailsafeView.Round(ask.beganNanos(), accepted);
-            // A round of a former outage may end after a later one.
-            ended.updateAndGet(other -> other != null && other.beganNanos() - round.beganNanos() > 0 ? other : round);
+            // Keep the result of the newest POST /failsafe broadcast, even if an older one finishes after it.
+            lastRound.updateAndGet(
+                    other -> other != null && other.beganNanos() - round.beganNanos() > 0 ? other : round);
             waker.run();
         });
     }
 
     /**
-     * Half of the time until PostgreSQL must stop, so that a round fits in after a pass that waited for the store in vain. The pass that
-     * counts a round does not call a store that was just away. Empty unless this primary can use failsafe mode.
-     *
-     * @param slowDcs a DCS that answers slowly gets all the time that a round does not need, or no renewal would succeed
+     * Returns the time limit of an HA cycle on a primary that can use failsafe mode. Normally it is half the time until
+     * PostgreSQL must stop, which leaves the other half for {@code POST /failsafe} if the DCS times out. If the DCS is
+     * slow but reachable, the limit is longer, so that a lease renewal can succeed. If the DCS is down and the members
+     * have answered {@code POST /failsafe}, it is zero, so that their answers are evaluated at once.
      */
-    Optional<Duration> timeForPass(Duration most, boolean slowDcs) {
-        FailsafeView.Round round = ended.get();
+    Optional<Duration> cycleTimeLimit(Duration most, boolean slowDcs) {
+        FailsafeView.Round round = lastRound.get();
         boolean toCount = round != null
                 && memory.isIn(FailsafeMemory.Phase.ASKING)
-                && memory.outage().orElseThrow().askedNanos() == round.beganNanos();
-        Duration beforeARound = slowDcs && !storeAway ? left().minus(SHORTEST_TIMEOUT) : Duration.ZERO;
-        return toCount && storeAway
+                && memory.outage().orElseThrow().roundStartNanos() == round.beganNanos();
+        Duration forRound = Collections.min(List.of(SHORTEST_TIMEOUT, left().dividedBy(4)));
+        // If a member did not accept POST /failsafe (say, failsafe_mode was just switched off), this primary may depend
+        // on a lease renewal, so a slow DCS gets the longer time limit even during an outage.
+        boolean notAccepted = memory.outage()
+                .filter(o -> !o.missing().isEmpty() && !o.right().exists())
+                .isPresent();
+        Duration beforeARound = slowDcs && (!dcsUnreachable || notAccepted) ? left().minus(forRound) : Duration.ZERO;
+        return toCount && dcsUnreachable
                 ? Optional.of(Duration.ZERO)
                 : share(2, most).map(half -> half.compareTo(beforeARound) < 0 ? beforeARound : half);
     }
 
-    /** Only a primary that answers begins a round, so PostgreSQL is asked even if the store has used up the pass. */
+    /** Returns the PostgreSQL query timeout; it is raised in failsafe mode, which needs the server's state. */
     Duration timeForPostgres(Duration leftOfPass) {
-        Optional<Duration> own = acceptances.binding().isEmpty() ? share(2, LOOK) : Optional.of(LOOK);
+        Optional<Duration> own = acceptances.activeAcceptances().isEmpty()
+                ? share(2, POSTGRES_QUERY_TIMEOUT)
+                : Optional.of(POSTGRES_QUERY_TIMEOUT);
         return own.filter(time -> time.compareTo(leftOfPass) > 0).orElse(leftOfPass);
     }
 
-    /** By the clock now: the action and the write of the member key may have taken long since the decision. */
+    /** Shortens the sleep so that a primary can still send POST /failsafe requests before it has to stop. */
     Duration sleep(Duration wanted) {
         return share(memory.outage().isPresent() ? 4 : 2, wanted).orElse(wanted);
     }
 
     private Duration left() {
-        return memory.ledOn().writeRight().or(right()).leftAt(clock.monotonicNanos());
+        return memory.leaderLease().writeRight().or(right()).leftAt(clock.monotonicNanos());
     }
 
     private Optional<Duration> share(int parts, Duration most) {
@@ -111,7 +125,7 @@ final class FailsafeKeeper {
             return Optional.empty();
         }
         Duration left = left();
-        Duration part = left.dividedBy(parts).plus(LEAST);
+        Duration part = left.dividedBy(parts).plus(MIN_SHARE);
         return left.isZero() && !right().exists()
                 ? Optional.empty()
                 : Optional.of(part.compareTo(most) < 0 ? part : most);

@@ -15,8 +15,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This node's one lease: granted when there is none, renewed when due. Its time always counts from before the request was
- * sent, and an answer that did not come changes nothing. Driven by the agent's thread; {@link #view} may be read by any.
+ * Obtains and renews this node's DCS lease. The lease time always counts from before the request was sent, and an
+ * unanswered request does not change it. Used by the HA loop thread; only {@link #view} may be read by other threads.
  */
 final class LeaseKeeper {
 
@@ -29,25 +29,23 @@ final class LeaseKeeper {
     private Optional<Lease> abandoned = Optional.empty();
 
     /**
-     * Granted, and its first renewal got no answer. It may be a former process's, with the leader key on it, and a store that is
-     * asked for another one with another ttl would end it: so it is renewed until the store tells whether it lives.
+     * A granted lease that still needs its first renewal before it can be used. If that renewal fails, it is retried,
+     * because requesting another lease could revoke the one that holds the leader key from before an agent restart.
      */
-    private Optional<Lease> unproven = Optional.empty();
+    private Optional<Lease> unconfirmed = Optional.empty();
 
-    private Duration askedTtl = Duration.ZERO;
+    private Duration requestedTtl = Duration.ZERO;
 
-    /**
-     * The ttl that the store refused as too long. A shorter lease is better than none, for without one no node would ever lead.
-     */
+    /** The ttl that the DCS refused as too long, if any. The agent then requests a shorter lease instead. */
     private Optional<Duration> refusedTtl = Optional.empty();
 
     private Duration workingTtl = Duration.ofSeconds(30);
-    private boolean renewedInThisPass;
+    private boolean renewedInThisCycle;
 
-    /** After a failed {@link #replace}, the next attempt waits until then, so that it does not take every HA cycle. */
+    /** The earliest time to retry a failed {@link #replace}, so that the attempt is not repeated in every HA cycle. */
     private Optional<Long> replaceNotBefore = Optional.empty();
 
-    /** The last decision was made before that was known. The next one has to see it, and not another lease in its place. */
+    /** True if the lease was lost and the HA rules have not seen that yet. No new lease is requested meanwhile. */
     private boolean lossUnseen;
 
     LeaseKeeper(Dcs dcs, Clock clock) {
@@ -59,15 +57,14 @@ final class LeaseKeeper {
         return view;
     }
 
-    /** The same, with {@link LeaseView#outdated} set for these settings. */
     LeaseView view(Settings settings) {
         return new LeaseView(
-                view.id(), view.times(), view.renewedNanos(), view.lost(), view.trouble(), isOutdated(settings));
+                view.id(), view.times(), view.renewedNanos(), view.lost(), view.error(), isOutdated(settings));
     }
 
     private boolean isOutdated(Settings settings) {
         return lease.isPresent()
-                && !askedTtl.equals(wantedTtl(settings))
+                && !requestedTtl.equals(wantedTtl(settings))
                 && replaceNotBefore.map(at -> clock.monotonicNanos() - at >= 0).orElse(true);
     }
 
@@ -75,36 +72,34 @@ final class LeaseKeeper {
         return lease;
     }
 
-    /** Asked of the clock now, not of the time a decision was made. */
-    boolean isOver() {
+    /** Whether the lease no longer permits writes, judged by the current time and not that of the last decision. */
+    boolean isExpired() {
         return view.writeRight().isOverAt(clock.monotonicNanos());
     }
 
-    /** Time left until the deadline less the stop margin, by the clock now; zero if none. */
+    /** Returns the time until PostgreSQL must begin to stop (lease expiry minus the stop margin), at least zero. */
     Duration left() {
         return view.writeRight().leftAt(clock.monotonicNanos());
     }
 
-    boolean renewedInThisPass() {
-        return renewedInThisPass;
+    boolean renewedInThisCycle() {
+        return renewedInThisCycle;
     }
 
     /**
-     * At the start of a pass. True if the lease was granted or renewed just now.
-     *
-     * @param keep a leader, or a node that may be writable, does not {@link #replace} its lease here, because the leader key has to move too
-     * @param urgent renew even if the usual interval has not passed
+     * Renews the lease if that is due or {@code urgent}, and returns true on success. If ttl has changed, requests a
+     * new lease instead, unless {@code keep} is set because this node holds the leader key or may accept writes.
      */
     boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Duration timeout) {
-        renewedInThisPass = false;
+        renewedInThisCycle = false;
         if (lossUnseen) {
             lossUnseen = false;
             return false;
         }
-        view = new LeaseView(view.id(), view.times(), view.renewedNanos(), false, view.trouble());
+        view = new LeaseView(view.id(), view.times(), view.renewedNanos(), false, view.error());
         if (!keep && isOutdated(settings)) {
             LOG.info(
-                    "ttl is {} s now: getting another lease",
+                    "The ttl has changed to {} s; requesting a new lease",
                     wantedTtl(settings).toSeconds());
             if (replace(settings, timeout)) {
                 return true;
@@ -122,13 +117,11 @@ final class LeaseKeeper {
     }
 
     /**
-     * Instead of {@link #renewIfDue}. At its end, when the guard has acted, the lease is revoked: ZooKeeper keeps a session as long as
-     * its client lives.
-     *
-     * @return false, for nothing was renewed
+     * Skips the renewal so that the lease expires; always returns false (not renewed). Once the lease time is over and
+     * the guard has killed PostgreSQL, revokes the lease, since the ZooKeeper client would keep its session alive.
      */
-    boolean letEnd(Duration timeout) {
-        renewedInThisPass = false;
+    boolean letExpire(Duration timeout) {
+        renewedInThisCycle = false;
         WriteRight right = view.writeRight();
         boolean ended = right.exists() && clock.monotonicNanos() - right.untilNanos() >= 0;
         if (lease.isPresent() && ended) {
@@ -137,16 +130,16 @@ final class LeaseKeeper {
                 lease = Optional.empty();
                 view = LeaseView.NONE;
             } catch (DcsException e) {
-                return trouble(e.getMessage());
+                return recordFailure(e.getMessage());
             }
         }
         return false;
     }
 
-    /** Grants or renews now. True if the store confirmed it. */
+    /** Renews the lease, or obtains one if there is none. Returns true if the DCS confirmed it. */
     boolean renew(Settings settings, Duration timeout) {
         if (timeout.isZero()) {
-            return trouble("no time was left in this pass");
+            return recordFailure("no time was left in this HA cycle to renew the lease");
         }
         long t0 = clock.monotonicNanos();
         try {
@@ -155,36 +148,39 @@ final class LeaseKeeper {
                     dcs.revoke(abandoned.get(), timeout);
                     abandoned = Optional.empty();
                 }
-                if (unproven.isEmpty()) {
-                    unproven = Optional.of(dcs.grant(wantedTtl(settings), timeout));
+                if (unconfirmed.isEmpty()) {
+                    unconfirmed = Optional.of(dcs.grant(wantedTtl(settings), timeout));
                 }
-                // What a former process had may come back with its own ttl, and the leader key may hang on it.
-                askedTtl = unproven.get().ttl();
-                return proven(unproven.get(), timeout);
+                // Record the ttl actually granted: the DCS may have returned the previous agent's lease, with its old
+                // ttl.
+                requestedTtl = unconfirmed.get().ttl();
+                return confirmByRenewal(unconfirmed.get(), timeout);
             }
             if (dcs.renew(lease.get(), timeout)) {
                 view = new LeaseView(view.id(), view.times(), Optional.of(t0), false, Optional.empty());
-                renewedInThisPass = true;
+                renewedInThisCycle = true;
                 return true;
             }
-            LOG.warn("lease {} is gone from the store", lease.get().id());
-            gone();
+            LOG.warn(
+                    "Lease {} no longer exists in the DCS; a new one will be requested",
+                    lease.get().id());
+            markLost();
             return false;
         } catch (DcsRefusedException e) {
             boolean refusedAsWritten = lease.isEmpty() && wantedTtl(settings).equals(settings.ttl());
             refusedTtl = refusedAsWritten ? Optional.of(settings.ttl()) : Optional.empty();
-            return refusal(String.valueOf(e.getMessage()));
+            return recordRefusal(String.valueOf(e.getMessage()));
         } catch (DcsException e) {
-            return trouble(e.getMessage());
+            return recordFailure(e.getMessage());
         }
     }
 
-    /** A refusal does not pass by itself, and reading may go on as usual: so it is logged, once. */
-    private boolean refusal(String why) {
-        if (!view.trouble().equals(Optional.of(why))) {
-            LOG.warn("no lease can be had: {}", why);
+    /** Logs a refused lease once. A refusal is permanent, and could go unnoticed because reads may still work. */
+    private boolean recordRefusal(String why) {
+        if (!view.error().equals(Optional.of(why))) {
+            LOG.warn("The DCS refused to grant a lease, which this node needs to be the leader: {}", why);
         }
-        return trouble(why);
+        return recordFailure(why);
     }
 
     private Duration wantedTtl(Settings settings) {
@@ -192,37 +188,37 @@ final class LeaseKeeper {
         return refusedTtl.equals(Optional.of(wanted)) && workingTtl.compareTo(wanted) < 0 ? workingTtl : wanted;
     }
 
-    /**
-     * Gets a lease with the configured ttl, and leaves the present one to expire with its keys. If the DCS grants none, the present
-     * lease stays in use.
-     */
+    /** Switches to a new lease with the configured ttl if the DCS grants one. The old one expires with its keys. */
     boolean replace(Settings settings, Duration timeout) {
         Duration wanted = wantedTtl(settings);
         try {
             replaceNotBefore = Optional.of(clock.monotonicNanos() + workingTtl.toNanos());
-            unproven = Optional.of(dcs.grant(wanted, timeout));
+            unconfirmed = Optional.of(dcs.grant(wanted, timeout));
             replaceNotBefore = Optional.empty();
             lease = Optional.empty();
             view = LeaseView.NONE;
-            askedTtl = wanted;
-            return proven(unproven.get(), timeout);
+            requestedTtl = wanted;
+            return confirmByRenewal(unconfirmed.get(), timeout);
         } catch (DcsException e) {
-            LOG.warn("A lease with ttl {} s could not be obtained: {}", wanted.toSeconds(), e.getMessage());
+            LOG.warn(
+                    "A lease with the new ttl of {} s could not be obtained; retrying later: {}",
+                    wanted.toSeconds(),
+                    e.getMessage());
             return false;
         }
     }
 
-    /** What was granted may be a former process's lease taken up again, so only a renewal tells how long it lasts. */
-    private boolean proven(Lease fresh, Duration timeout) throws DcsException {
+    /** Renews a granted lease before use: it may be the previous agent's lease, whose remaining time is unknown. */
+    private boolean confirmByRenewal(Lease fresh, Duration timeout) throws DcsException {
         long t0 = clock.monotonicNanos();
         boolean lives = dcs.renew(fresh, timeout);
-        unproven = Optional.empty();
+        unconfirmed = Optional.empty();
         if (!lives) {
-            return trouble("the store granted lease " + fresh.id() + " and dropped it at once");
+            return recordFailure("the DCS granted lease " + fresh.id() + ", but it was gone at the first renewal");
         }
         lease = Optional.of(fresh);
         workingTtl = fresh.ttl();
-        renewedInThisPass = true;
+        renewedInThisCycle = true;
         view = new LeaseView(
                 Optional.of(fresh.id()),
                 Optional.of(SafeTimes.of(fresh.safeTtl())),
@@ -232,21 +228,20 @@ final class LeaseKeeper {
         return true;
     }
 
-    /** The store told with a conflict that the lease is gone. */
-    void gone() {
+    void markLost() {
         lossUnseen = true;
         lease = Optional.empty();
         view = new LeaseView(Optional.empty(), Optional.empty(), Optional.empty(), true, Optional.empty());
     }
 
-    /** Given up by this node, whatever the store makes of it; it is revoked before the next one is granted. */
+    /** Stops using the lease, even if it is still valid. It is revoked before the next lease is requested. */
     void abandon() {
         abandoned = lease;
         lease = Optional.empty();
         view = LeaseView.NONE;
     }
 
-    private boolean trouble(String why) {
+    private boolean recordFailure(String why) {
         view = new LeaseView(view.id(), view.times(), view.renewedNanos(), false, Optional.ofNullable(why));
         return false;
     }

@@ -10,17 +10,13 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Tags;
 
 /**
- * What this node's own configuration says that the agent needs.
+ * The parts of the node's local configuration that the agent needs.
  *
- * @param basePath such as {@code /service/main}
- * @param connUrl such as {@code postgres://10.0.0.1:5432/postgres}, published
- * @param proxyUrl the same by way of a proxy, published if there is one
- * @param apiUrl such as {@code http://10.0.0.1:8008/patroni}, published
- * @param bootstrapConfig {@code bootstrap.dcs}; empty if there is no {@code bootstrap} section, and then this node never
- *     makes a cluster
+ * @param basePath the cluster's DCS path, such as {@code /service/main}
+ * @param bootstrapConfig {@code bootstrap.dcs}; empty without a {@code bootstrap} section, which disables bootstrap
  * @param cachedConfig the dynamic configuration as last seen before this agent started
- * @param shortestTtl no smaller ttl is used: Patroni's 20 s, unless this node's configuration allows less
- * @param postgresql own values that win over those of the cluster's section {@code postgresql}
+ * @param shortestTtl the minimum ttl: Patroni's 20 s, unless the local configuration allows less
+ * @param postgresql local values that override the {@code postgresql} section of the dynamic configuration
  */
 public record LocalNode(
         String scope,
@@ -35,7 +31,6 @@ public record LocalNode(
         Duration shortestTtl,
         Map<String, Object> postgresql) {
 
-    /** Without a proxy, and without own values that win over the cluster's. */
     public LocalNode(
             String scope,
             NodeName name,
@@ -60,7 +55,7 @@ public record LocalNode(
                 Map.of());
     }
 
-    /** The same node with other tags and own values: all that its rules see change while an agent runs. */
+    /** Returns a copy with new tags and local overrides, the only reloadable settings that affect HA decisions. */
     LocalNode with(Tags newTags, Map<String, Object> newPostgresql) {
         return new LocalNode(
                 scope,
@@ -80,7 +75,7 @@ public record LocalNode(
         return new MemberFields.Addresses(connUrl, proxyUrl, apiUrl);
     }
 
-    LocalNode postgresAt(String newConnUrl, Optional<String> newProxyUrl) {
+    LocalNode withPostgresUrls(String newConnUrl, Optional<String> newProxyUrl) {
         return new LocalNode(
                 scope,
                 name,
@@ -95,7 +90,7 @@ public record LocalNode(
                 postgresql);
     }
 
-    LocalNode reachedAt(String newApiUrl) {
+    LocalNode withApiUrl(String newApiUrl) {
         return new LocalNode(
                 scope,
                 name,

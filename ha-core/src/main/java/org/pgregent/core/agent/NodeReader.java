@@ -6,48 +6,47 @@ import java.util.function.Supplier;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
-import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Postgres;
 
-/** Looks at this node. */
 final class NodeReader {
 
     private final Supplier<LocalNode> local;
     private final Postgres postgres;
-    private final Deadman deadman;
+    private final Guard guard;
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
     private final PeerKeeper peers;
     private final FailsafeKeeper failsafe;
-    private final PostgresWork work;
-    private final OrderBoard orders;
-    private final ClusterNote note;
+    private final PostgresTasks work;
+    private final PendingRequests requests;
+    private final MembershipRecord membershipRecord;
 
     NodeReader(
             Supplier<LocalNode> local,
             Postgres postgres,
-            Deadman deadman,
+            Guard guard,
             LeaseKeeper lease,
             TaskRunner tasks,
             PeerKeeper peers,
             FailsafeKeeper failsafe,
-            PostgresWork work,
-            OrderBoard orders,
-            ClusterNote note) {
+            PostgresTasks work,
+            PendingRequests requests,
+            MembershipRecord membershipRecord) {
         this.local = local;
         this.postgres = postgres;
-        this.deadman = deadman;
+        this.guard = guard;
         this.lease = lease;
         this.tasks = tasks;
         this.peers = peers;
         this.failsafe = failsafe;
         this.work = work;
-        this.orders = orders;
-        this.note = note;
+        this.requests = requests;
+        this.membershipRecord = membershipRecord;
     }
 
     NodeView read(Duration timeout, Settings settings, Optional<String> claim, boolean shutdownRequested) {
-        // The task first: what it did before it ended is then in the look at PostgreSQL, never the other way round.
+        // Read the task state first, so that the PostgreSQL state includes the effects of a task seen as finished.
         var task = tasks.view();
         PostgresView pg = postgres.observe(timeout);
         LocalNode now = local.get();
@@ -57,14 +56,14 @@ final class NodeReader {
                 bootstrap(now),
                 pg,
                 lease.view(settings),
-                deadman.observe(),
+                guard.observe(),
                 task,
                 peers.view(),
                 work.promotionPending(pg),
                 claim,
                 shutdownRequested,
-                orders.view(),
-                note.read(),
+                requests.view(),
+                membershipRecord.read(),
                 failsafe.view(peers.view()));
     }
 

@@ -8,10 +8,9 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Peers;
 
-/** Asks the members beside the loop and keeps what they answered. */
 final class PeerKeeper {
 
-    /** After the slowest member has answered, at least this much time remains to decide on all answers. */
+    /** The minimum time for which the members' answers stay valid after the slowest member has answered. */
     private static final Duration TO_DECIDE = PeerAnswers.MAX_AGE.dividedBy(2);
 
     private final Peers peers;
@@ -28,20 +27,20 @@ final class PeerKeeper {
     }
 
     synchronized PeerAnswers view() {
-        boolean given = answers.askedNanos()
+        boolean given = answers.queriedNanos()
                 .map(t -> clock.monotonicNanos() - t > timeout.multipliedBy(4).toNanos())
                 .orElse(false);
-        return answers.pending() && given ? new PeerAnswers(answers.askedNanos(), false, List.of()) : answers;
+        return answers.pending() && given ? new PeerAnswers(answers.queriedNanos(), false, List.of()) : answers;
     }
 
-    void ask(List<Peers.Peer> whom, Duration within) {
+    void query(List<Peers.Peer> members, Duration within) {
         long mine;
         synchronized (this) {
             mine = ++round;
             timeout = within;
             answers = new PeerAnswers(Optional.of(clock.monotonicNanos()), true, List.of());
         }
-        peers.ask(whom, within, got -> answered(mine, got));
+        peers.query(members, within, got -> answered(mine, got));
     }
 
     private void answered(long asked, List<PeerAnswer> got) {
@@ -49,10 +48,11 @@ final class PeerKeeper {
             if (asked != round) {
                 return;
             }
-            // Time beyond the timeout does not count: this process was frozen then, and the answers may be old.
-            long took = Math.min(clock.monotonicNanos() - answers.askedNanos().orElseThrow(), timeout.toNanos());
+            // Answers age from the start of the query, so add its duration to their maximum age. Add at most the query
+            // timeout, because a longer duration means that this process was suspended.
+            long took = Math.min(clock.monotonicNanos() - answers.queriedNanos().orElseThrow(), timeout.toNanos());
             Duration maxAge = TO_DECIDE.plusNanos(Math.max(took, TO_DECIDE.toNanos()));
-            answers = new PeerAnswers(answers.askedNanos(), false, got, maxAge);
+            answers = new PeerAnswers(answers.queriedNanos(), false, got, maxAge);
         }
         waker.run();
     }

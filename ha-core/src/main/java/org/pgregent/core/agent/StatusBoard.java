@@ -18,75 +18,68 @@ import org.pgregent.core.model.WriteRight;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What the last pass saw and decided, and the last changes of mind. Written by the agent's thread, read by any. */
+/** Holds the last HA cycle and the recent decision changes. The HA loop thread writes; any thread may read. */
 public final class StatusBoard {
 
     private static final Logger LOG = LoggerFactory.getLogger(StatusBoard.class);
     private static final int CHANGES_MAX = 100;
 
-    /**
-     * One pass.
-     *
-     * @param atNanos when it was decided, on the monotonic clock
-     */
-    public record Pass(
+    /** The observed state and the decision of one HA cycle; {@code atNanos} is the decision's monotonic time. */
+    public record Cycle(
             ClusterView cluster, NodeView node, Settings settings, Decision decision, long atNanos, Instant wall) {
 
-        /** Until when this primary may write without the store. */
         public WriteRight failsafeRight() {
             return decision.memory().fencing().failsafe().right();
         }
 
-        /** Whether the failsafe key keeps this member from leading. */
         public boolean failsafeBars(NodeName name) {
-            return decision.memory().fencing().failsafe().bars(name, cluster, settings);
+            return decision.memory().fencing().failsafe().excludes(name, cluster, settings);
         }
     }
 
-    /** A decision whose sentence differs from the one before. */
+    /** A decision whose reason text differs from that of the previous HA cycle. */
     public record Change(Instant wall, String action, String because, String rule) {}
 
-    private volatile Optional<Pass> last = Optional.empty();
+    private volatile Optional<Cycle> last = Optional.empty();
     private final Deque<Change> changes = new ArrayDeque<>();
-    private final List<Consumer<Pass>> listeners = new CopyOnWriteArrayList<>();
+    private final List<Consumer<Cycle>> listeners = new CopyOnWriteArrayList<>();
     private volatile Optional<ClusterView> remembered = Optional.empty();
-    private String complained = "";
+    private String lastListenerError = "";
 
-    /** True if the sentence changed. */
-    boolean show(Pass pass) {
+    /** Publishes an HA cycle to the listeners. Returns true if the reason text of the decision has changed. */
+    boolean publish(Cycle cycle) {
         boolean changed = last.map(
-                        p -> !p.decision().because().equals(pass.decision().because()))
+                        p -> !p.decision().because().equals(cycle.decision().because()))
                 .orElse(true);
-        last = Optional.of(pass);
+        last = Optional.of(cycle);
         if (changed) {
             synchronized (changes) {
                 changes.addLast(new Change(
-                        pass.wall(),
-                        pass.decision().action().getClass().getSimpleName(),
-                        pass.decision().because(),
-                        pass.decision().rule()));
+                        cycle.wall(),
+                        cycle.decision().action().getClass().getSimpleName(),
+                        cycle.decision().because(),
+                        cycle.decision().rule()));
                 if (changes.size() > CHANGES_MAX) {
                     changes.removeFirst();
                 }
             }
         }
-        listeners.forEach(listener -> tell(listener, pass));
+        listeners.forEach(listener -> notifyListener(listener, cycle));
         return changed;
     }
 
-    private void tell(Consumer<Pass> listener, Pass pass) {
+    private void notifyListener(Consumer<Cycle> listener, Cycle cycle) {
         try {
-            listener.accept(pass);
+            listener.accept(cycle);
         } catch (RuntimeException e) {
-            if (!complained.equals(e.toString())) {
-                LOG.error("the agent goes on, but a part that is told of each pass failed", e);
+            if (!lastListenerError.equals(e.toString())) {
+                LOG.error("An HA cycle listener failed; the agent continues", e);
             }
-            complained = e.toString();
+            lastListenerError = e.toString();
         }
     }
 
-    /** Empty before the first pass. */
-    public Optional<Pass> last() {
+    public Optional<Cycle> last() {
         return last;
     }
 
@@ -94,26 +87,25 @@ public final class StatusBoard {
         remembered = Optional.of(cluster);
     }
 
-    /** The cluster as of the last HA cycle; before the first one, what a former process has saved. */
+    /** Returns the last cycle's cluster state or, before the first cycle, the state saved by the previous agent. */
     public Optional<ClusterView> cluster() {
-        return last.map(Pass::cluster).or(() -> remembered);
+        return last.map(Cycle::cluster).or(() -> remembered);
     }
 
-    /** The time limit for DCS calls outside the HA cycle: {@code retry_timeout} as of the last cycle, or its default before the first. */
+    /** Returns the current {@code retry_timeout}, the time limit for DCS calls outside the HA cycle. */
     public Duration retryTimeout() {
         return last.map(pass -> pass.settings().retryTimeout())
                 .orElse(Duration.ofSeconds(NumberKey.RETRY_TIMEOUT.fallback()));
     }
 
-    /** The last 100, oldest first. */
     public List<Change> changes() {
         synchronized (changes) {
             return List.copyOf(changes);
         }
     }
 
-    /** Called after every pass on the agent's thread: it must be quick. What it throws is logged. */
-    public void onPass(Consumer<Pass> listener) {
+    /** Adds a listener that the HA loop thread calls in every cycle. It must be quick; its exceptions are logged. */
+    public void onCycle(Consumer<Cycle> listener) {
         listeners.add(listener);
     }
 }

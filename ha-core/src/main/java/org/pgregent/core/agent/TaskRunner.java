@@ -12,14 +12,13 @@ import org.pgregent.core.port.Tasks;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs one long task beside the loop, and shows how it goes. A task that must run takes the place of the one that runs. */
+/** Runs one long task at a time in the background and reports its state. Starting a task cancels the running one. */
 final class TaskRunner {
 
     private static final Logger LOG = LoggerFactory.getLogger(TaskRunner.class);
 
-    /** The work of a task. */
     interface Body {
-        /** Returns what it found, if it is of the kind that finds something. */
+        /** Runs the task. Only a timeline divergence check returns a result; other tasks return empty. */
         Optional<Divergence> run() throws PostgresException, InterruptedException;
     }
 
@@ -34,7 +33,7 @@ final class TaskRunner {
     private boolean bodyRuns;
     private Waiting waiting;
 
-    /** An error that another attempt would not cure, such as a class that cannot be loaded. It ends the agent. */
+    /** An error that a retry would not fix, such as a class that cannot be loaded. It terminates the agent. */
     private Error fatal;
 
     TaskRunner(Tasks tasks, Clock clock, Runnable waker) {
@@ -50,7 +49,7 @@ final class TaskRunner {
         return view;
     }
 
-    /** Starts the task; if one runs, that one is cancelled first and the new one begins when it has ended. */
+    /** Starts the task. If another task is running, it is cancelled, and the new task begins after it has finished. */
     synchronized void start(TaskKind kind, Body body) {
         view = Optional.of(new TaskView(
                 ++count,
@@ -75,7 +74,6 @@ final class TaskRunner {
         }
     }
 
-    /** For the body of a task: lets that much time pass. */
     void pause(Duration time) throws InterruptedException {
         tasks.pause(time);
     }
@@ -88,32 +86,32 @@ final class TaskRunner {
 
     private void run(long id, TaskKind kind, Body body) {
         try {
-            ended(id, kind, Phase.DONE, Optional.empty(), body.run());
+            finish(id, kind, Phase.DONE, Optional.empty(), body.run());
         } catch (PostgresException e) {
-            LOG.warn("{} failed: {}", kind.words(), e.getMessage());
-            ended(id, kind, Phase.FAILED, Optional.ofNullable(e.getMessage()), Optional.empty());
+            LOG.warn("Task '{}' failed: {}", kind.description(), e.getMessage());
+            finish(id, kind, Phase.FAILED, Optional.ofNullable(e.getMessage()), Optional.empty());
         } catch (InterruptedException e) {
-            // The body was cancelled, which is its end; the thread is done with it.
-            LOG.info("{} was cancelled", kind.words());
-            ended(id, kind, Phase.CANCELLED, Optional.of("cancelled"), Optional.empty());
+            // The task was cancelled and is over, so the interrupt flag need not be restored.
+            LOG.info("Task '{}' was cancelled", kind.description());
+            finish(id, kind, Phase.CANCELLED, Optional.of("cancelled"), Optional.empty());
         } catch (LinkageError e) {
-            endTheAgent(e);
+            terminateAgent(e);
         } catch (RuntimeException | Error e) {
-            // Also what no program should catch: a task that ended unheard would be waited for as long as this agent
-            // runs.
-            LOG.error("{} failed unexpectedly", kind.words(), e);
-            ended(id, kind, Phase.FAILED, Optional.of(e.toString()), Optional.empty());
+            // Catch Error too: if a task died without reporting its result, the agent would wait for it forever.
+            LOG.error("Task '{}' failed unexpectedly", kind.description(), e);
+            finish(id, kind, Phase.FAILED, Optional.of(e.toString()), Optional.empty());
         }
     }
 
-    private void endTheAgent(Error cause) {
+    private void terminateAgent(Error cause) {
         synchronized (this) {
             fatal = cause;
         }
         waker.run();
     }
 
-    private void ended(long id, TaskKind kind, Phase phase, Optional<String> failure, Optional<Divergence> divergence) {
+    private void finish(
+            long id, TaskKind kind, Phase phase, Optional<String> failure, Optional<Divergence> divergence) {
         synchronized (this) {
             bodyRuns = false;
             if (waiting != null) {
@@ -122,7 +120,7 @@ final class TaskRunner {
                 try {
                     begin(next.kind(), next.body());
                 } catch (OutOfMemoryError noThread) {
-                    endTheAgent(noThread);
+                    terminateAgent(noThread);
                 }
             } else {
                 view = Optional.of(new TaskView(

@@ -1,2 +1,2 @@
-/** The loop: read, decide, act, publish. One thread runs it; everything else leaves results and wakes it. */
+/** The HA loop (internal API). It runs on one thread; background threads only deliver results and wake it. */
 package org.pgregent.core.agent;

@@ -24,15 +24,15 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsSnapshot.Entry;
 
-/** Maps the cluster's keys below one base path to views, and updates to what is written. Pure. */
+/** Maps the cluster's DCS keys below one base path to views, and renders the values to write. Does no I/O. */
 public final class ClusterLayout {
 
-    /** The version of Patroni that we publish as ours; others derive behaviour from it. */
+    /** The Patroni version that we publish in the member key. Patroni nodes and tools enable features based on it. */
     public static final String CONTRACT_VERSION = "4.1.5";
 
     private final String base;
 
-    /** @param basePath such as {@code /service/main} */
+    /** Creates the layout for the cluster's DCS path, such as {@code /service/main}. */
     public ClusterLayout(String basePath) {
         String collapsed = ("/" + basePath).replaceAll("/+", "/");
         this.base = collapsed.endsWith("/") ? collapsed.substring(0, collapsed.length() - 1) : collapsed;
@@ -78,12 +78,12 @@ public final class ClusterLayout {
         return base + "/members/" + name.value();
     }
 
-    /** The keys whose change wakes the agents. Not members and status, which change all the time. */
-    public Set<String> wakingKeys() {
+    /** Returns the keys whose change triggers an HA cycle. Member keys and /status change too often for that. */
+    public Set<String> watchedKeys() {
         return Set.of(leader(), initialize(), config(), failover(), sync(), failsafe());
     }
 
-    /** @param readNanos when the read was about to be sent, on this node's monotonic clock */
+    /** Parses a DCS snapshot. {@code readNanos} is the monotonic time just before the read was sent. */
     public ClusterView parse(DcsSnapshot snapshot, long readNanos) {
         return new ClusterView(
                 true,
@@ -133,7 +133,7 @@ public final class ClusterLayout {
         return members;
     }
 
-    /** Very old agents publish one URL, with the REST address as its application_name. */
+    /** Parses the member key of very old Patroni versions: a URL whose application_name is the REST API URL. */
     private static Map<String, Object> legacyMember(String text) {
         Map<String, Object> fields = new LinkedHashMap<>();
         int query = text.indexOf("?application_name=");
@@ -150,11 +150,11 @@ public final class ClusterLayout {
                         new Versioned<>(SyncView.of(Json.object(entry.text()).orElse(Map.of())), version(entry)));
     }
 
-    /** Old agents write the position alone, under another key. */
+    /** Parses the /status key. Falls back to /optime/leader, where old Patroni versions write only the WAL position. */
     private Optional<Versioned<StatusView>> status(DcsSnapshot snapshot) {
         Optional<Entry> entry = snapshot.get(status());
         if (entry.isPresent()) {
-            // Unreadable or not, its version is needed to write it.
+            // Return the key even if its JSON is invalid, because a conditional write needs its version.
             return Optional.of(new Versioned<>(
                     new StatusView(Json.object(entry.get().text()).orElse(Map.of())), version(entry.get())));
         }
@@ -164,7 +164,7 @@ public final class ClusterLayout {
                         new StatusView(Map.of("optime", Long.parseUnsignedLong(e.text()))), NO_STATUS_KEY));
     }
 
-    /** Stands where a view has no key of its own that a write could be tied to. */
+    /** The placeholder version of a status that was read from /optime/leader because /status is missing. */
     private static final String NO_STATUS_KEY = "";
 
     private static List<HistoryEntry> parseHistory(String text) {
@@ -185,7 +185,7 @@ public final class ClusterLayout {
         return entries;
     }
 
-    /** A plain {@code a:b} is what old tools write: leader and candidate. Anything else that is no object asks for nothing. */
+    /** Parses the /failover key: a JSON object or the legacy {@code leader:candidate}. Other text is ignored. */
     private static FailoverRequest parseFailover(String text) {
         Optional<Map<String, Object>> fields = Json.object(text);
         if (fields.isPresent()) {
@@ -207,7 +207,6 @@ public final class ClusterLayout {
         return Optional.of(text.strip()).filter(s -> !s.isEmpty());
     }
 
-    /** What is not asked for is left out, so that nothing asked for is an empty object. */
     public byte[] renderFailover(FailoverRequest request) {
         Map<String, Object> fields = new LinkedHashMap<>();
         request.leader().ifPresent(name -> fields.put("leader", name));
@@ -234,7 +233,7 @@ public final class ClusterLayout {
         return Json.write(lines);
     }
 
-    /** The status key with the number of the timeline that is about to begin; the rest of it stays. */
+    /** Renders the /status key with the number of the timeline that is about to begin. Other fields are preserved. */
     public byte[] renderStatus(Timeline next, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
         previous.ifPresent(p -> fields.putAll(p.fields()));
@@ -242,7 +241,7 @@ public final class ClusterLayout {
         return Json.write(fields);
     }
 
-    /** The update, and the fields that we do not know; slots and retain_slots stay if the update has none. */
+    /** Renders the /status key. Keeps unknown fields, and slots and retain_slots if the update has none. */
     public byte[] renderStatus(StatusUpdate update, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
         update.optime().ifPresent(lsn -> fields.put("optime", lsn.bytes()));

@@ -8,7 +8,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Reads the whole cluster; a store that does not answer is a view too. Used by one thread. */
+/** Reads all keys of the cluster. If the DCS fails, returns the last view marked as unreachable. Not thread-safe. */
 public final class ClusterReader {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterReader.class);
@@ -27,7 +27,7 @@ public final class ClusterReader {
 
     public ClusterView read(Duration timeout) {
         if (timeout.isZero() || timeout.isNegative()) {
-            return last.unreachable("no time was left in this pass to read the store");
+            return last.unreachable("no time was left in this HA cycle to read the DCS");
         }
         long before = clock.monotonicNanos();
         try {

@@ -16,10 +16,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** JSON as Patroni writes it: non-ASCII escaped in lower-case hex, order kept. */
+/** Reads and writes JSON like Patroni: non-ASCII is escaped in lower-case hex, and key order is preserved. */
 public final class Json {
 
-    /** Documents are walked recursively, so a deeper one could overflow the stack. */
+    /** The maximum nesting depth. Documents are processed recursively, so a deeper one could overflow the stack. */
     private static final int NESTING_MAX = 50;
 
     private static final ObjectMapper MAPPER = new ObjectMapper(JsonFactory.builder()
@@ -36,12 +36,12 @@ public final class Json {
 
     private Json() {}
 
-    /** For the store: no spaces. */
+    /** Writes compact JSON without spaces, the format used in the DCS. */
     static byte[] write(Object value) {
         return text(MAPPER.writer(), value).getBytes(StandardCharsets.UTF_8);
     }
 
-    /** For REST and files: a space after each colon and comma. */
+    /** Writes JSON with a space after each colon and comma, the format used in REST responses and files. */
     public static String spaced(Object value) {
         return text(SPACED, value);
     }
@@ -54,7 +54,6 @@ public final class Json {
         }
     }
 
-    /** Empty if the text is not a JSON object. */
     public static Optional<Map<String, Object>> object(String text) {
         return read(text).filter(Map.class::isInstance).map(value -> {
             Map<String, Object> map = new LinkedHashMap<>();
@@ -67,7 +66,7 @@ public final class Json {
         return read(text).filter(List.class::isInstance).map(value -> (List<?>) value);
     }
 
-    /** Anything unparsable counts as absent: another program may have written it, and we must not fall over it. */
+    /** Returns empty for invalid JSON, so that a value written by another program cannot crash the agent. */
     private static Optional<Object> read(String text) {
         try {
             return Optional.ofNullable(MAPPER.readValue(text, Object.class));

@@ -18,7 +18,7 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.TaskKind;
 
-/** The object a node publishes about itself, its fields in the order others write them. */
+/** Builds the JSON object of this node's member key, with the fields in the same order as Patroni. */
 public final class MemberFields {
 
     private static final DateTimeFormatter SECONDS =
@@ -27,22 +27,17 @@ public final class MemberFields {
                     "yyyy-MM-dd HH:mm:ss.SSSSSS", Locale.ROOT)
             .withZone(ZoneOffset.UTC);
 
-    /** Where others reach this node. */
     public record Addresses(String connUrl, Optional<String> proxyUrl, String apiUrl) {}
 
     private final Supplier<Addresses> addresses;
     private final String ownVersion;
 
-    /**
-     * @param addresses as they are at the moment
-     * @param ownVersion of pgregent; a field of our own beside Patroni's version
-     */
     public MemberFields(Supplier<Addresses> addresses, String ownVersion) {
         this.addresses = addresses;
         this.ownVersion = ownVersion;
     }
 
-    /** @param mayBecomePrimary this node has the leader key, and its PostgreSQL is about to be made primary */
+    /** {@code mayBecomePrimary} means that this node holds the leader key and is about to become primary. */
     public Map<String, Object> of(
             NodeView node, boolean mayBecomePrimary, Optional<RestartPlan> plannedRestart, boolean paused) {
         PostgresView pg = node.postgres();
@@ -52,8 +47,8 @@ public final class MemberFields {
         fields.put("conn_url", now.connUrl());
         fields.put("api_url", now.apiUrl());
         fields.put("state", state);
-        boolean promoted = !pg.isPrimary() && mayBecomePrimary || pg.isReplica() && node.promotionAsked();
-        fields.put("role", promoted ? MemberView.PROMOTED : role(node).word());
+        boolean promoted = !pg.isPrimary() && mayBecomePrimary || pg.isReplica() && node.promotionRequested();
+        fields.put("role", promoted ? MemberView.PROMOTED : role(node).patroniName());
         fields.put("version", ClusterLayout.CONTRACT_VERSION);
         now.proxyUrl().ifPresent(url -> fields.put("proxy_url", url));
         if (pg.isPrimary() && !checkpointed(pg)) {
@@ -79,7 +74,7 @@ public final class MemberFields {
         boolean quiet = node.runningTask()
                 .map(t -> t.kind() != TaskKind.PROMOTE
                         && t.kind() != TaskKind.PRE_PROMOTE
-                        && !t.kind().leavesItRunning())
+                        && !t.kind().keepsPostgresRunning())
                 .orElse(false);
         if (!quiet) {
             positions(pg, fields);
@@ -92,7 +87,7 @@ public final class MemberFields {
         return fields;
     }
 
-    /** Microseconds only where there are any, as others write it. */
+    /** Formats a timestamp like Patroni, which prints microseconds only if they are not zero. */
     public static String time(Instant instant) {
         boolean whole = instant.get(ChronoField.MICRO_OF_SECOND) == 0;
         return (whole ? SECONDS : MICROS).format(instant) + "+00:00";
@@ -122,21 +117,20 @@ public final class MemberFields {
         return rest;
     }
 
-    /** The control file tells the new timeline only after the first checkpoint on it. */
+    /** Whether a checkpoint has completed since promotion. Only then does pg_control show the new timeline. */
     private static boolean checkpointed(PostgresView pg) {
         return pg.control()
                 .map(c -> pg.wal().timeline().map(c.timeline()::equals).orElse(true))
                 .orElse(true);
     }
 
-    /** The state as Patroni words it. */
     public static String state(NodeView node) {
         Optional<TaskKind> task = node.runningTask().map(t -> t.kind());
         if (task.isPresent()) {
             switch (task.get()) {
                 case INITDB:
                     return node.bootstrap() == NodeView.Bootstrap.COMMAND
-                            ? byCommand(node.postgres())
+                            ? customBootstrapState(node.postgres())
                             : "initializing new cluster";
                 case CLONE:
                 case REINITIALIZE:
@@ -160,8 +154,7 @@ public final class MemberFields {
         };
     }
 
-    /** After the command, a server that only the agent can reach recovers what was restored. */
-    private static String byCommand(PostgresView pg) {
+    private static String customBootstrapState(PostgresView pg) {
         return pg.isStopped() ? "running custom bootstrap script" : "starting after custom bootstrap";
     }
 
@@ -188,24 +181,24 @@ public final class MemberFields {
         return crashed ? "crashed" : "stopped";
     }
 
-    /** The same, but a server that recovers with the door shut is no primary, though its folder says so. */
+    /** Returns the role to publish. A primary that is in single-user crash recovery or pg_rewind is "demoted". */
     private static Role role(NodeView node) {
         Role role = role(node.postgres());
         return role == Role.PRIMARY && !node.mayBeWritable() ? Role.DEMOTED : role;
     }
 
-    /** The role that others read in the store. */
     public static Role role(PostgresView pg) {
-        // A folder full of something else has no cluster in it either; who says otherwise keeps the others from making
-        // one.
+        // A directory with unrelated files also counts as uninitialized, so that other nodes can still bootstrap.
         if (pg.dataDir() == DataDir.EMPTY || pg.dataDir() == DataDir.UNFINISHED || pg.dataDir() == DataDir.INVALID) {
             return Role.UNINITIALIZED;
         }
-        // It may be the only copy there is; so the others must not make a new cluster.
+        // Report an interrupted clone as a replica: it may be the only copy of the data, and this role stops the other
+        // nodes from bootstrapping a new cluster.
         if (pg.dataDir() == DataDir.INTERRUPTED) {
             return Role.REPLICA;
         }
-        // One that says nothing may write until its control file tells of the end; the others go by this record then.
+        // An unresponsive server may accept writes until pg_control shows a clean shutdown. Publish it as primary,
+        // because other members rely on the member key when they get no answer.
         boolean ended = pg.control().map(c -> c.cleanlyShutDown()).orElse(false);
         if (pg.isPrimary() || pg.mayBeWritable() && !ended) {
             return Role.PRIMARY;
@@ -213,7 +206,10 @@ public final class MemberFields {
         return pg.isReplica() || pg.standbySignal() ? Role.REPLICA : Role.DEMOTED;
     }
 
-    /** The known booleans only when true, or when the number that stands for them is given; all others always. */
+    /**
+     * Returns the tags to publish. Built-in tags that are false are omitted, except that nofailover and nosync are kept
+     * if failover_priority or sync_priority, respectively, is set.
+     */
     public static Map<String, Object> published(Tags tags) {
         Map<String, Object> published = new LinkedHashMap<>();
         tags.all().forEach((name, value) -> {

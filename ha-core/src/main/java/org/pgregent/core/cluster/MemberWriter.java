@@ -18,9 +18,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Publishes what this node is, for people, and for members who hear nothing from it. A failure is only logged, and the next pass tries
- * again. Positions in the
- * WAL change all the time: alone they are written at most once per loop_wait.
+ * Writes this node's member key, which operators read, as do members that cannot reach this node. If only WAL positions
+ * changed, the key is written at most once per loop_wait.
  */
 public final class MemberWriter {
 
@@ -31,7 +30,7 @@ public final class MemberWriter {
     private final Clock clock;
     private final MemberFields fields;
     private Map<String, Object> written = Map.of();
-    private Optional<String> writtenOn = Optional.empty();
+    private Optional<String> writtenLeaseId = Optional.empty();
     private Optional<String> writtenVersion = Optional.empty();
     private long writtenNanos;
 
@@ -58,10 +57,10 @@ public final class MemberWriter {
         cluster.outsideUpstream(node).ifPresent(u -> now.put(MemberView.OUTSIDE, u.host() + ":" + u.port()));
         Optional<String> leaseId = lease.map(Lease::id);
         boolean readBefore = cluster.readNanos() - writtenNanos < 0;
-        // An earlier write may arrive late and replace this one. Others go by this record while there is no leader, so
-        // it is looked at again.
-        boolean there = readBefore
-                ? writtenOn.equals(leaseId)
+        // Check that the member key still holds this agent's last write, because a delayed earlier write may have
+        // replaced it. If not, it is rewritten: other members rely on it while there is no leader.
+        boolean stillInDcs = readBefore
+                ? writtenLeaseId.equals(leaseId)
                 : cluster.member(node.name())
                         .filter(m -> m.leaseId().equals(leaseId) && writtenVersion.equals(Optional.of(m.version())))
                         .isPresent();
@@ -69,7 +68,7 @@ public final class MemberWriter {
         boolean same = recent
                 ? MemberFields.withoutPositions(now).equals(MemberFields.withoutPositions(written))
                 : now.equals(written);
-        if (there && writtenOn.equals(leaseId) && same) {
+        if (stillInDcs && writtenLeaseId.equals(leaseId) && same) {
             return;
         }
         try {
@@ -80,11 +79,12 @@ public final class MemberWriter {
                     ? Optional.of(w.version().token())
                     : Optional.empty();
             written = done ? new LinkedHashMap<>(now) : Map.of();
-            writtenOn = done ? leaseId : Optional.empty();
+            writtenLeaseId = done ? leaseId : Optional.empty();
             writtenNanos = clock.monotonicNanos();
         } catch (DcsException e) {
             written = Map.of();
-            LOG.debug("the member key could not be written", e);
+            LOG.debug(
+                    "Could not write the member key {}; retrying in the next HA cycle", layout.member(node.name()), e);
         }
     }
 }

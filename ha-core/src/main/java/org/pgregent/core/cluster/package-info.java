@@ -1,2 +1,2 @@
-/** Patroni's keys and JSON, and nothing else that knows them. */
+/** Patroni's DCS key layout and JSON formats, which no other package knows. Internal API. */
 package org.pgregent.core.cluster;

@@ -1,7 +1,11 @@
 package org.pgregent.core.decide;
 
+import static java.util.Map.entry;
+import static java.util.Objects.requireNonNull;
+
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
@@ -16,295 +20,194 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 
-/** What one pass does. Each carries the versions it was decided on, so that it cannot hit a world that has moved. */
+/** The action of one HA cycle. A DCS write fails if the key no longer has the {@code seenVersion} that was read. */
 public sealed interface Action {
 
-    /** Nothing. */
     record Wait() implements Action {}
 
-    /** Creates the initialize key: empty to make a new cluster, or with the identifier of the data this node has. */
+    /** Creates the /initialize key: empty to bootstrap a cluster, or with the system identifier of existing data. */
     record ClaimInitialize(String value) implements Action {}
 
-    /** Writes the system identifier over this node's own empty initialize key, or over an invalid value. */
+    /** Writes the system identifier to the /initialize key, replacing this node's own empty value or an invalid one. */
     record RecordInitialize(SystemId systemId, Optional<String> seenVersion) implements Action {}
 
-    /** Deletes history, status, sync and failsafe: they tell of a cluster with another system identifier. */
+    /** Deletes the /history, /status, /sync and /failsafe keys left by a cluster with another system identifier. */
     record ForgetFormerCluster() implements Action {}
 
-    /** Deletes an empty initialize key: of a node that is gone, or this node's own after a failure. */
+    /** Deletes an empty /initialize key left by a dead node or by this node's own failed bootstrap. */
     record WithdrawInitialize(String seenVersion) implements Action {}
 
-    /** Creates the leader key on this node's lease. */
     record AcquireLeadership() implements Action {}
 
-    /** The leader key names this node but hangs on a lease of its former process: moves it to the present lease. */
+    /** Moves this node's leader key from an old lease, such as the previous agent's, to the current lease. */
     record TakeOverLeadership(String seenVersion) implements Action {}
 
-    /** Renews the lease unless this pass has, tells the guard, then writes status and history. Only the renewal may fail it. */
+    /**
+     * Renews the lease unless this HA cycle already did, extends the guard's deadline, then writes the /status and
+     * /history keys. Only a failed renewal makes the action fail.
+     */
     record KeepLeadership(boolean armGuard, Optional<StatusUpdate> status, Optional<HistoryUpdate> history)
             implements Action {}
 
-    /** Writes down in the status key which timeline this node is about to begin, and in which state it saw that key. */
+    /** Reserves in the /status key the timeline that this node's promotion will begin. */
     record RecordTimeline(Timeline next, Optional<String> seenStatusVersion) implements Action {}
 
-    /** Publishes a last position if there is one, and deletes the leader key in any case. */
+    /** Writes the last WAL position, if given, to /status. Deletes the leader key even if that write fails. */
     record ReleaseLeadership(Optional<Lsn> optime) implements Action {}
 
     /**
-     * Publishes the last position, then deletes the leader key. If the first fails the key stays, because the next leader's WAL
-     * is compared with that position.
+     * Writes the last WAL position to the /status key, then deletes the leader key. If the write fails, the leader key
+     * is kept, because the next leader's WAL must be checked against that position.
      */
     record HandOver(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
 
-    /** Publishes the last position, and leaves the leader key to its lease. */
+    /** Writes the last WAL position to the /status key, and lets the leader key expire with its lease. */
     record RecordPosition(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
 
-    /** Writes the key sync. */
     record WriteSync(SyncView sync, Optional<String> seenVersion) implements Action {}
 
     record DeleteSync(String seenVersion) implements Action {}
 
-    /** Empties the failover key: what it asked for is done, or will not be done. */
     record ClearFailover(String seenVersion) implements Action {}
 
-    /** Replaces what is asked for. */
     record RewriteFailover(FailoverRequest request, String seenVersion) implements Action {}
 
-    /** Writes this node's dynamic configuration where there is none. */
+    /** Writes this node's dynamic configuration to the /config key if the DCS has none. */
     record WriteConfig(Optional<String> seenVersion) implements Action {}
 
     /**
-     * Starts the guard, or takes over the one that is there.
-     *
-     * @param leads then it is told at once until when the lease lasts: it may know an older deadline, and kill PostgreSQL too early
+     * Starts the guard process, or reconnects to a running one. If this node is the leader, the lease deadline is sent
+     * at once, because the guard may have an older one and kill PostgreSQL too early.
      */
     record RestartGuard(boolean leads) implements Action {}
 
-    /** Gets a lease with the configured ttl. The leader key stays on the former lease until {@link TakeOverLeadership}. */
+    /** Obtains a lease with the new ttl. The leader key stays on the old one until {@link TakeOverLeadership}. */
     record ReplaceLease() implements Action {}
 
-    /** Tells the guard the deadline of the lease as it was last renewed. */
+    /** Sends the guard the deadline that results from the last lease renewal. */
     record ArmGuard() implements Action {}
 
     record DisarmGuard() implements Action {}
 
-    /** Asks the members how far they are; the answers wake the loop. */
+    /** Queries the WAL positions of these members. The responses trigger the next HA cycle. */
     record AskPeers(List<NodeName> names) implements Action {}
 
     record WriteFailsafe(FailsafeMap map, Optional<String> seenVersion) implements Action {}
 
     record DeleteFailsafe(String seenVersion) implements Action {}
 
-    /** Begins a round of {@code POST /failsafe}; its end wakes the loop. */
-    record AskFailsafe(FailsafeMap members, java.util.Map<String, Lsn> slots, long beganNanos) implements Action {}
+    /** Sends {@code POST /failsafe} to all members. The completion of these requests triggers the next HA cycle. */
+    record AskFailsafe(FailsafeMap members, Map<String, Lsn> slots, long beganNanos) implements Action {}
 
     record SyncSlots(SlotPlan plan) implements Action {}
 
     record CancelTask() implements Action {}
 
-    /** Answers an order by hand. */
-    record Answer(long order, boolean done, String text) implements Action {}
+    /** Responds to an operator's request, such as a restart or reinit. */
+    record Answer(long requestId, boolean done, String text) implements Action {}
 
-    /** Ends the agent. */
+    /** Terminates the agent. */
     record End(int exitCode, String message) implements Action {}
 
-    /** Long work, done beside the loop and seen as a task. */
+    /** A long-running action that runs in the background while HA cycles continue. */
     sealed interface Task extends Action {
-        TaskKind kind();
-    }
+        Map<Class<? extends Task>, TaskKind> KINDS = Map.ofEntries(
+                entry(ApplyConfiguration.class, TaskKind.APPLY_CONFIGURATION),
+                entry(SetStandbyNames.class, TaskKind.SET_STANDBY_NAMES),
+                entry(AwaitStandbyNames.class, TaskKind.AWAIT_STANDBY_NAMES),
+                entry(AdmitClients.class, TaskKind.ADMIT_CLIENTS),
+                entry(EndSenders.class, TaskKind.END_SENDERS),
+                entry(NoteCaughtUp.class, TaskKind.NOTE_CAUGHT_UP),
+                entry(InitDb.class, TaskKind.INITDB),
+                entry(Clone.class, TaskKind.CLONE),
+                entry(StartPrimary.class, TaskKind.START_PRIMARY),
+                entry(StartReplica.class, TaskKind.START_REPLICA),
+                entry(RestartPrimary.class, TaskKind.RESTART_PRIMARY),
+                entry(RestartReplica.class, TaskKind.RESTART_REPLICA),
+                entry(Reinitialize.class, TaskKind.REINITIALIZE),
+                entry(Follow.class, TaskKind.FOLLOW),
+                entry(StopPostgres.class, TaskKind.STOP),
+                entry(PrePromote.class, TaskKind.PRE_PROMOTE),
+                entry(Promote.class, TaskKind.PROMOTE),
+                entry(CheckDivergence.class, TaskKind.CHECK_DIVERGENCE),
+                entry(AskUpstream.class, TaskKind.ASK_UPSTREAM),
+                entry(Rewind.class, TaskKind.REWIND),
+                entry(Checkpoint.class, TaskKind.CHECKPOINT),
+                entry(RecoverCrash.class, TaskKind.CRASH_RECOVERY),
+                entry(SetAside.class, TaskKind.SET_ASIDE),
+                entry(RemoveData.class, TaskKind.REMOVE_DATA));
 
-    /** Writes files to the disk, which may hang while the lease has to be renewed. */
-    record ApplyConfiguration() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.APPLY_CONFIGURATION;
+        default TaskKind kind() {
+            return requireNonNull(KINDS.get(getClass()));
         }
     }
 
-    /** Writes them to the file and reloads. In strict mode a standby also begins to refuse new sessions. */
-    record SetStandbyNames(StandbyNames names) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.SET_STANDBY_NAMES;
-        }
-    }
-
-    /** @param wereEmpty commits may not wait at all yet */
-    record AwaitStandbyNames(StandbyNames names, boolean wereEmpty) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.AWAIT_STANDBY_NAMES;
-        }
-    }
-
-    /** Strict mode: accepts new sessions again. */
-    record AdmitClients() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.ADMIT_CLIENTS;
-        }
-    }
-
-    /** Terminates these WAL senders. */
-    record EndSenders(List<Integer> pids) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.END_SENDERS;
-        }
-    }
-
-    /** Removes the mark of a fresh copy. */
-    record NoteCaughtUp() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.NOTE_CAUGHT_UP;
-        }
-    }
-
-    record InitDb() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.INITDB;
-        }
-    }
+    /** Writes the configuration files in the background, so that a hung disk cannot block lease renewal. */
+    record ApplyConfiguration() implements Task {}
 
     /**
-     * @param source whom to copy from; without one, the copy comes from elsewhere, such as a backup
-     * @param words the same as an operator reads it, such as {@code from leader 'n1'}
+     * Sets synchronous_standby_names and reloads. With synchronous_mode_strict, a standby that is about to be promoted
+     * also refuses new sessions until {@link AdmitClients}.
      */
-    record Clone(Optional<Upstream> source, String words) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.CLONE;
-        }
-    }
+    record SetStandbyNames(StandbyNames names) implements Task {}
 
-    record StartPrimary() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.START_PRIMARY;
-        }
-    }
+    /** Waits until all PostgreSQL processes use the given value of synchronous_standby_names. */
+    record AwaitStandbyNames(StandbyNames names, boolean wereEmpty) implements Task {}
 
-    record StartReplica(Optional<Upstream> upstream) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.START_REPLICA;
-        }
-    }
+    /** Lets PostgreSQL accept new sessions again after they were refused because of synchronous_mode_strict. */
+    record AdmitClients() implements Task {}
 
-    /** @param timeout for coming up again; empty for the usual one */
-    record RestartPrimary(Optional<Duration> timeout) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.RESTART_PRIMARY;
-        }
-    }
+    /** Terminates these WAL senders. */
+    record EndSenders(List<Integer> pids) implements Task {}
 
-    /** @param timeout as above */
-    record RestartReplica(Optional<Upstream> upstream, Optional<Duration> timeout) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.RESTART_REPLICA;
-        }
-    }
+    /** Removes the marker file that says that this newly cloned standby has not caught up yet. */
+    record NoteCaughtUp() implements Task {}
 
-    /** Replaces the data folder by a copy, and answers the order when it has begun. */
-    record Reinitialize(Upstream source, long order) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.REINITIALIZE;
-        }
-    }
+    record InitDb() implements Task {}
 
-    record Follow(Optional<Upstream> upstream) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.FOLLOW;
-        }
-    }
+    /** Clones from a member or, without a source, from elsewhere such as a backup. The description is logged. */
+    record Clone(Optional<Upstream> source, String sourceDescription) implements Task {}
 
-    /** Stops PostgreSQL, taking the place of whatever task runs. */
-    record StopPostgres(boolean immediate) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.STOP;
-        }
-    }
+    record StartPrimary() implements Task {}
 
-    /** Asks what the users run before a promotion; if it fails, there is none. */
-    record PrePromote() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.PRE_PROMOTE;
-        }
-    }
+    record StartReplica(Optional<Upstream> upstream) implements Task {}
 
-    /** @param next the timeline it begins, or a later one if PostgreSQL knows that this was taken */
-    record Promote(Optional<Lsn> lastKnownPosition, Timeline next) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.PROMOTE;
-        }
-    }
+    /** Restarts the primary. {@code timeout} limits the wait for it to start again; empty for the default. */
+    record RestartPrimary(Optional<Duration> timeout) implements Task {}
 
-    record CheckDivergence(Upstream leader) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.CHECK_DIVERGENCE;
-        }
-    }
+    record RestartReplica(Optional<Upstream> upstream, Optional<Duration> timeout) implements Task {}
 
-    /** Fails if no PostgreSQL answers there. */
-    record AskUpstream(Upstream upstream) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.ASK_UPSTREAM;
-        }
-    }
+    /** Replaces the data directory with a new clone. The operator's request is answered as soon as the task starts. */
+    record Reinitialize(Upstream source, long requestId) implements Task {}
 
-    record Rewind(Upstream leader) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.REWIND;
-        }
-    }
+    record Follow(Optional<Upstream> upstream) implements Task {}
 
-    record Checkpoint() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.CHECKPOINT;
-        }
-    }
+    /** Stops PostgreSQL, cancelling any running task. */
+    record StopPostgres(boolean immediate) implements Task {}
 
-    record RecoverCrash() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.CRASH_RECOVERY;
-        }
-    }
+    /** Runs the pre_promote script. If the script fails, this node is not promoted. */
+    record PrePromote() implements Task {}
 
-    record SetAside() implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.SET_ASIDE;
-        }
-    }
+    /** Promotes to timeline {@code next}, or to a later one if PostgreSQL knows that number to be in use. */
+    record Promote(Optional<Lsn> lastKnownPosition, Timeline next) implements Task {}
 
-    record RemoveData(Upstream survivor) implements Task {
-        @Override
-        public TaskKind kind() {
-            return TaskKind.REMOVE_DATA;
-        }
-    }
+    record CheckDivergence(Upstream leader) implements Task {}
 
-    /** The status key as it should be, and the state it was in when that was decided. */
+    /** Tests the connection to the given server. The task fails if PostgreSQL does not respond there. */
+    record AskUpstream(Upstream upstream) implements Task {}
+
+    record Rewind(Upstream leader) implements Task {}
+
+    record Checkpoint() implements Task {}
+
+    record RecoverCrash() implements Task {}
+
+    record SetAside() implements Task {}
+
+    record RemoveData(Upstream survivor) implements Task {}
+
     record StatusUpdate(
-            Optional<Lsn> optime,
-            java.util.Map<String, Lsn> slots,
-            List<String> retainSlots,
-            Optional<String> seenVersion) {}
+            Optional<Lsn> optime, Map<String, Lsn> slots, List<String> retainSlots, Optional<String> seenVersion) {}
 
-    /** The history key as it should be, and the state it was in when that was decided. */
     record HistoryUpdate(List<HistoryEntry> entries, Optional<String> seenVersion) {}
 }

@@ -7,12 +7,12 @@ import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.Settings;
 
-/** The function. Same input, same output; nothing else goes in or comes out. */
+/** Chooses the action of an HA cycle. This is a pure function: the same input always yields the same decision. */
 public final class Decider {
 
     private final List<Rule> rules;
 
-    /** @param rules in order; the first one that applies decides, and the last one must always apply */
+    /** Takes the rules in order of priority. The first one that applies decides; the last must always apply. */
     public Decider(List<Rule> rules) {
         this.rules = List.copyOf(rules);
     }

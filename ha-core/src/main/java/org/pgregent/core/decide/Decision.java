@@ -6,11 +6,10 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * What to do, why, what to remember, and when to look again at the latest.
+ * The result of one HA cycle. {@code revisitIn} is the maximum delay until the next cycle.
  *
- * @param because one sentence for the operator; some of them are words that tools look for
- * @param rule the rule that decided, for traces and explanations
- * @param remedy what the operator can do; it is logged as a warning if decisions with this remedy go on for a minute
+ * @param because the reason as one sentence for the operator; external tools match on some of these texts
+ * @param remedy advice for the operator; it is logged as a warning if decisions with this remedy persist for a minute
  */
 public record Decision(
         Action action, String because, Memory memory, Duration revisitIn, String rule, Optional<String> remedy) {
@@ -19,7 +18,7 @@ public record Decision(
         requireNonNull(action, "action");
         requireNonNull(memory, "memory");
         if (because.isEmpty()) {
-            throw new IllegalArgumentException("every decision says why");
+            throw new IllegalArgumentException("the reason of a decision must not be empty");
         }
         if (revisitIn.isNegative()) {
             throw new IllegalArgumentException("revisitIn is negative: " + revisitIn);
@@ -30,7 +29,7 @@ public record Decision(
         this(action, because, memory, revisitIn, rule, Optional.empty());
     }
 
-    /** Adds a remedy, in full sentences. A decision keeps the first remedy that it was given, which is the most specific. */
+    /** Adds advice for the operator, in full sentences, unless the decision already has more specific advice. */
     public Decision withRemedy(String text) {
         return new Decision(action, because, memory, revisitIn, rule, remedy.or(() -> Optional.of(text)));
     }

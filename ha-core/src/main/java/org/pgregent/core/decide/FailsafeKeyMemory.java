@@ -5,13 +5,13 @@ import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.Versioned;
 
 /**
- * What a primary knows of the key {@code failsafe}. A write without an answer may still take effect until the key's version changes. So
- * the primary also asks the members that it tried to add, and relies on the key only after its version has changed once: a former leader
- * may have such a write under way, too.
+ * The primary's knowledge of the /failsafe key. A write that timed out may still take effect until the key's version
+ * changes, so in a DCS outage the primary also contacts the members that it tried to add. It uses failsafe mode only
+ * after the version has changed once, because a former leader may also have such a write in flight.
  *
- * @param version as last read while this node led; an empty text if the key was missing
- * @param settled the version has changed since this node is primary
- * @param members all that the key names, or may come to name
+ * @param version the key's version as last read while this node was leader; an empty string if the key was missing
+ * @param settled whether the version has changed since this node became primary
+ * @param members all members that the key lists, or that a pending write may add
  * @param triedNanos when this node last tried to change the key at this version
  */
 public record FailsafeKeyMemory(

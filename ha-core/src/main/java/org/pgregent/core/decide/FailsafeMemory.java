@@ -13,29 +13,28 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WriteRight;
 
 /**
- * A primary's right to write without the store; see {@code docs/failsafe.md}.
+ * The state of failsafe mode, in which a primary keeps accepting writes while the DCS is down (docs/failsafe.md).
  *
- * @param ledOn the lease on which this primary last had the leader key
- * @param outage present from the first failed call to the store until the leader key hangs on a renewed lease again
- * @param patronisKey the version of the failsafe key under the last leader, if that was run by Patroni, which leaves the key behind when the mode is switched off
+ * @param leaderLease the lease with which this primary last held the leader key
+ * @param outage present from the first failed DCS call until the leader key is attached to a renewed lease again
+ * @param patroniKeyVersion the version of a /failsafe key from Patroni, which keeps the key when failsafe_mode is off
  */
 public record FailsafeMemory(
-        FailsafeKeyMemory key, LeaseView ledOn, Optional<Outage> outage, Optional<String> patronisKey) {
+        FailsafeKeyMemory key, LeaseView leaderLease, Optional<Outage> outage, Optional<String> patroniKeyVersion) {
 
     public static final FailsafeMemory NONE =
             new FailsafeMemory(FailsafeKeyMemory.NONE, LeaseView.NONE, Optional.empty(), Optional.empty());
 
     /**
-     * @param askedNanos when the last round began
-     * @param missing the members that did not accept in the last round that ended
-     * @param right from the last round in which all accepted
+     * A DCS outage. {@code missing} are the members that did not accept the last round of {@code POST /failsafe}
+     * requests. {@code right} is the permission to write from the last round that all members accepted.
      */
-    public record Outage(long sinceNanos, long askedNanos, Phase phase, List<String> missing, WriteRight right) {}
+    public record Outage(long sinceNanos, long roundStartNanos, Phase phase, List<String> missing, WriteRight right) {}
 
-    /** Of the last round. */
+    /** The progress of the last round of {@code POST /failsafe} requests. */
     public enum Phase {
         ASKING,
-        /** For one decision. */
+        /** The POST /failsafe requests have just completed. This phase lasts for one HA cycle. */
         JUST_ENDED,
         ENDED
     }
@@ -43,9 +42,9 @@ public record FailsafeMemory(
     FailsafeMemory updated(Situation s) {
         Optional<String> patroni = s.cluster()
                 .leaderMember()
-                .map(m -> versionOfKey(s.cluster()).filter(version -> !m.isOfThisProgram()))
-                .orElse(patronisKey);
-        // The right does not outlive a restart of PostgreSQL: a member that saw it down is no longer bound.
+                .map(m -> versionOfKey(s.cluster()).filter(version -> !m.runsPgregent()))
+                .orElse(patroniKeyVersion);
+        // Reset failsafe mode if PostgreSQL stops or restarts, because a member that saw it down may promote.
         boolean starts =
                 s.node().runningTask().map(t -> t.kind().makesWritable()).orElse(false);
         if (!s.node().mayBeWritable() || starts || s.anotherLeads()) {
@@ -53,20 +52,21 @@ public record FailsafeMemory(
         }
         return new FailsafeMemory(
                 key.updated(s),
-                s.iLead() || s.iLedBeforeTheOutage() ? s.lease() : ledOn,
-                outage.filter(o -> !s.paused() && !isOver(s, o)).map(o -> counted(s, o)),
+                s.iLead() || s.iLedBeforeTheOutage() ? s.lease() : leaderLease,
+                outage.filter(o -> !s.paused() && !isOver(s, o)).map(o -> withRoundResult(s, o)),
                 patroni);
     }
 
     private static boolean isOver(Situation s, Outage outage) {
-        return s.iLead() && s.leaseHasTime() && s.lease().renewedNanos().orElseThrow() - outage.askedNanos() >= 0;
+        return s.iLead() && s.leaseHasTime() && s.lease().renewedNanos().orElseThrow() - outage.roundStartNanos() >= 0;
     }
 
-    private Outage counted(Situation s, Outage o) {
+    private Outage withRoundResult(Situation s, Outage o) {
         if (o.phase() != Phase.ASKING) {
-            return new Outage(o.sinceNanos(), o.askedNanos(), Phase.ENDED, o.missing(), o.right());
+            return new Outage(o.sinceNanos(), o.roundStartNanos(), Phase.ENDED, o.missing(), o.right());
         }
-        Optional<FailsafeView.Round> round = s.node().failsafe().round().filter(r -> r.beganNanos() == o.askedNanos());
+        Optional<FailsafeView.Round> round =
+                s.node().failsafe().round().filter(r -> r.beganNanos() == o.roundStartNanos());
         if (round.isEmpty()) {
             return o;
         }
@@ -76,16 +76,17 @@ public record FailsafeMemory(
                 .toList();
         Duration shortest =
                 accepted.values().stream().reduce(s.settings().ttl(), (a, b) -> a.compareTo(b) <= 0 ? a : b);
-        // A round only extends a right. After a gap another node may have led, and added members to the key.
+        // The members' acceptance extends this primary's permission to write only if that has not expired yet. After a
+        // gap, another node may have been leader and added members to the /failsafe key.
         WriteRight won = missing.isEmpty() && key.settled() && !s.mayNotWrite()
                 ? new WriteRight(
                         WriteRight.Source.FAILSAFE,
-                        o.askedNanos() + shortest.toNanos(),
-                        ledOn.times().orElseGet(s::times))
+                        o.roundStartNanos() + shortest.toNanos(),
+                        leaderLease.times().orElseGet(s::times))
                 : WriteRight.NONE;
         return new Outage(
                 o.sinceNanos(),
-                o.askedNanos(),
+                o.roundStartNanos(),
                 Phase.JUST_ENDED,
                 missing,
                 o.right().or(won));
@@ -100,34 +101,40 @@ public record FailsafeMemory(
     }
 
     /**
-     * Whether the failsafe key keeps this node from leading. It does so with the mode off, too, until the leader has deleted it: a primary
-     * that is cut off from the store does not hear that the mode is off.
+     * Whether the /failsafe key excludes this node from leader election. The key applies until the leader deletes it,
+     * because a primary that is cut off from the DCS does not see that failsafe_mode was turned off.
      */
-    public boolean bars(NodeName name, ClusterView cluster, Settings settings) {
-        return !cluster.failsafeAdmits(name) && (settings.failsafeMode() || !patronisKey.equals(versionOfKey(cluster)));
+    public boolean excludes(NodeName name, ClusterView cluster, Settings settings) {
+        return !cluster.failsafeAdmits(name)
+                && (settings.failsafeMode() || !patroniKeyVersion.equals(versionOfKey(cluster)));
     }
 
     private static Optional<String> versionOfKey(ClusterView cluster) {
         return cluster.failsafe().map(Versioned::version);
     }
 
-    /** A ZooKeeper client gives up its session in an outage, and the servers may come back with that session and its leader key. */
-    boolean leftTheKeyBehind(ClusterView cluster) {
+    /**
+     * Whether the leader key is still attached to this primary's lease from before the DCS outage. A ZooKeeper client
+     * abandons its session in an outage, but the servers may come back with that session and its leader key.
+     */
+    boolean holdsKeyOnOldLease(ClusterView cluster) {
         return right().exists()
-                && cluster.leader().map(l -> l.leaseId().equals(ledOn.id())).orElse(false);
+                && cluster.leader()
+                        .map(l -> l.leaseId().equals(leaderLease.id()))
+                        .orElse(false);
     }
 
-    public FailsafeMemory askingAt(long nanos) {
+    public FailsafeMemory startingRoundAt(long nanos) {
         Outage next = new Outage(
                 outage.map(Outage::sinceNanos).orElse(nanos),
                 nanos,
                 Phase.ASKING,
                 outage.map(Outage::missing).orElse(List.of()),
                 right());
-        return new FailsafeMemory(key, ledOn, Optional.of(next), patronisKey);
+        return new FailsafeMemory(key, leaderLease, Optional.of(next), patroniKeyVersion);
     }
 
     public FailsafeMemory with(FailsafeKeyMemory next) {
-        return new FailsafeMemory(next, ledOn, outage, patronisKey);
+        return new FailsafeMemory(next, leaderLease, outage, patroniKeyVersion);
     }
 }

@@ -3,11 +3,10 @@ package org.pgregent.core.decide;
 import java.util.Optional;
 
 /**
- * What keeps this node from writing without the right to.
+ * The fencing state, which keeps PostgreSQL from accepting writes once this node may no longer be primary.
  *
- * @param mustStop PostgreSQL lost its right to write and has not been seen stopped since
- * @param outageStopped PostgreSQL was stopped because the store did not answer, so it may run read-only meanwhile
- * @param guardTried when the guard was last asked to start
+ * @param mustStop PostgreSQL lost its permission to write and has not been seen stopped since
+ * @param outageStopped PostgreSQL was stopped because of a DCS outage, so it may run read-only during that outage
  */
 public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Long> guardTried, FailsafeMemory failsafe)
         implements Memory.Part {

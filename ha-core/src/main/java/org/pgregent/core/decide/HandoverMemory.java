@@ -7,44 +7,33 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Versioned;
 
 /**
- * Orders in the failover key, and how far this leader is with handing over.
- *
- * @param request the order in the failover key, and since when this node knows it
- * @param progress how far this leader is with a hand-over
- * @param doneNanos when this node last released the key in a hand-over; its PostgreSQL has not run since
+ * The state of a switchover or manual failover. {@code doneNanos} is when this node released the leader key for it, and
+ * is cleared when this node's PostgreSQL runs again.
  */
 public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> progress, Optional<Long> doneNanos)
         implements Memory.Part {
 
     static final HandoverMemory NONE = new HandoverMemory(Optional.empty(), Optional.empty(), Optional.empty());
 
-    /**
-     * A request in the failover key.
-     *
-     * @param leader who led when it was first seen
-     */
+    /** A request in the /failover key, with the time when this node first saw it and the leader at that time. */
     public record SeenRequest(String version, long sinceNanos, Optional<NodeName> leader) {}
 
     /**
-     * A leader on its way out.
-     *
-     * @param version of the request it does this for; empty when its agent is to end
-     * @param sinceNanos when this phase began
-     * @param position how far it had written when it was stopped
+     * The leader's progress since the current phase began. {@code version} is that of the /failover key, or empty for a
+     * handover at agent shutdown. {@code position} is the end of the stopped primary's WAL.
      */
     public record Progress(String version, Phase phase, long sinceNanos, Optional<Lsn> position) {}
 
-    /** The steps, in order; the last one instead of those before it. */
+    /** The steps of a switchover or failover, in sequence. An aborted one ends with {@link #TAKE_BACK}. */
     public enum Phase {
-        /** A test connection to the address that the candidate has published. */
+        /** The leader tests a connection to the address that the candidate has published. */
         CONNECT,
-        /** A checkpoint under full load, so that the one of the shutdown is short. */
+        /** A checkpoint runs while clients are still served, to shorten the shutdown checkpoint. */
         CHECKPOINT,
-        /** PostgreSQL goes down. */
         STOP,
-        /** It is down, and the next leader has to have all of its WAL. */
+        /** PostgreSQL has stopped, and the leader verifies that its successor has received all WAL. */
         CONFIRM,
-        /** It could not be ended: PostgreSQL is to be primary again. */
+        /** The handover could not be completed, so PostgreSQL is started as primary again. */
         TAKE_BACK
     }
 
@@ -72,7 +61,7 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
         return new HandoverMemory(request, Optional.of(next), doneNanos);
     }
 
-    public HandoverMemory calledOff() {
+    public HandoverMemory cancelled() {
         return new HandoverMemory(request, Optional.empty(), doneNanos);
     }
 

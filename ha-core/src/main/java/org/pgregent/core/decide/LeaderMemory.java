@@ -9,28 +9,25 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
 
 /**
- * What this node remembers as leader.
+ * The leadership state that is kept between HA cycles.
  *
- * @param lease the lease on which this node led at its last decision
- * @param everLed this agent has led since it began, or since the DCS lost its data, or since it asked for a lease with another ttl
- * @param lastKept when this node last renewed its lease as leader
- * @param keptLast no other rule has had a turn since this node last renewed its lease as leader
- * @param brokenSince since when this node leads while its PostgreSQL is down or shows no sign of life
- * @param standbysAt the furthest WAL position that another member had published at the last decision
- * @param letsLeaseEnd this leader's PostgreSQL neither answers nor ends: the lease is not renewed, so that another node may lead
- * @param ledBeforeTheMode this node led before the configuration asked for a mode that this version lacks, and no other node has
- *     led since
- * @param slotsSeen for each member's slot when the leader last saw that member
+ * @param lease the lease with which this node held the leader key in the last HA cycle
+ * @param everLed whether this agent has been leader; reset when the DCS loses its data or the ttl changes
+ * @param justRenewed whether the agent has done nothing but renew the lease, so that other HA rules must run next
+ * @param brokenSince since when this node has been leader while its PostgreSQL is down or unresponsive
+ * @param letsLeaseExpire PostgreSQL neither responds nor exits, so the lease is left to expire to allow a failover
+ * @param ledBeforeUnsupportedMode this node has been the only leader since before an unsupported mode was configured
+ * @param slotsSeen for each member's replication slot, when the leader last saw that member
  */
 public record LeaderMemory(
         Optional<String> lease,
         boolean everLed,
-        Optional<Long> lastKept,
-        boolean keptLast,
+        Optional<Long> lastRenewal,
+        boolean justRenewed,
         Optional<Long> brokenSince,
-        Lsn standbysAt,
-        boolean letsLeaseEnd,
-        boolean ledBeforeTheMode,
+        Lsn highestStandbyLsn,
+        boolean letsLeaseExpire,
+        boolean ledBeforeUnsupportedMode,
         SortedMap<String, Long> slotsSeen)
         implements Memory.Part {
 
@@ -54,34 +51,42 @@ public record LeaderMemory(
                 .filter(member -> !member.name().equals(s.me()))
                 .flatMap(member -> member.position().stream())
                 .reduce(Lsn.ZERO, Lsn::max);
-        // A primary that the agent cannot query may well be serving its clients.
-        boolean alive = s.postgres().runsAsPrimary() && (s.postgres().rejectsAgent() || furthest.isAfter(standbysAt));
-        boolean broken = s.iLead() && s.postgres().role().isEmpty() && !alive;
+        // A primary counts as alive if it rejects the agent's connection or if its standbys still receive new WAL.
+        boolean alive =
+                s.postgres().runsAsPrimary() && (s.postgres().rejectsAgent() || furthest.isAfter(highestStandbyLsn));
+        // If PostgreSQL is down or starting, primary_start_timeout keeps running during a DCS outage; otherwise an
+        // unreliable DCS would reset it for ever. For a running primary it is reset, because without the DCS the agent
+        // cannot see whether the standbys still receive WAL.
+        boolean leads = s.iLead()
+                || !s.cluster().reachable()
+                        && brokenSince.isPresent()
+                        && !s.postgres().runsAsPrimary();
+        boolean broken = leads && s.postgres().role().isEmpty() && !alive;
         boolean silent = s.postgres().role().isEmpty() && !s.postgres().isStopped();
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),
                 everLed || s.iLead(),
-                lastKept,
-                keptLast,
+                lastRenewal,
+                justRenewed,
                 broken ? brokenSince.or(() -> Optional.of(s.now().monotonicNanos())) : Optional.empty(),
                 furthest,
-                letsLeaseEnd && silent && !s.paused(),
-                ledBeforeTheMode(s),
+                letsLeaseExpire && silent && !s.paused(),
+                ledBeforeUnsupportedMode(s),
                 !s.cluster().reachable() ? slotsSeen : s.iLead() ? slotsSeen(s) : new TreeMap<>());
     }
 
-    private boolean ledBeforeTheMode(Situation s) {
+    private boolean ledBeforeUnsupportedMode(Situation s) {
         boolean anotherLeads = s.cluster().reachable() && !s.iLead() && !s.nobodyLeads();
-        // It may have crashed, and be about to start again.
+        // A stopped server that last ran as primary counts as primary: it may have crashed and be about to restart.
         boolean primary = s.postgres().isPrimary()
                 || s.postgres().isStopped()
                         && s.postgres().control().map(Control::wasPrimary).orElse(false);
         boolean leads = primary && (s.iLead() || !s.cluster().reachable());
-        // Example: the primary of a Patroni cluster that moves to this program. It goes on, or the cluster would have
-        // no primary.
+        // A primary that already ran when this agent started, as in a migration from Patroni, keeps running even with
+        // an unsupported mode. Otherwise the cluster would have no primary.
         boolean takenUp = s.postgres().isPrimary() && !everLed;
         return !anotherLeads
-                && (ledBeforeTheMode
+                && (ledBeforeUnsupportedMode
                         || takenUp
                         || leads && s.settings().unsupported().isEmpty());
     }
@@ -90,7 +95,7 @@ public record LeaderMemory(
         long now = s.now().monotonicNanos();
         TreeMap<String, Long> seen = new TreeMap<>(slotsSeen);
         if (!lease.equals(s.lease().id())) {
-            // A new leader keeps each slot of an absent member for the full member_slots_ttl again.
+            // On a new leader, member_slots_ttl starts from zero for each slot in retain_slots of /status.
             s.cluster()
                     .status()
                     .ifPresent(status -> status.value().retainSlots().forEach(slot -> seen.put(slot, now)));
@@ -104,41 +109,65 @@ public record LeaderMemory(
         return seen;
     }
 
-    /** As if this agent had just begun, with a PostgreSQL that runs already. */
+    /** Resets the leadership state, as if this agent had just started and found PostgreSQL already running. */
     public LeaderMemory neverLed() {
         return notLedYet(Optional.empty());
     }
 
-    /** The same, but this node still leads if its lease stays the same. */
+    /** Clears {@code everLed} on a ttl change, so that the leader key is moved to the new lease as after a restart. */
     public LeaderMemory adopting() {
         return notLedYet(lease);
     }
 
     private LeaderMemory notLedYet(Optional<String> ledOn) {
         return new LeaderMemory(
-                ledOn, false, lastKept, keptLast, brokenSince, standbysAt, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
+                ledOn,
+                false,
+                lastRenewal,
+                justRenewed,
+                brokenSince,
+                highestStandbyLsn,
+                letsLeaseExpire,
+                ledBeforeUnsupportedMode,
+                slotsSeen);
     }
 
-    public LeaderMemory keptAt(long nanos) {
+    public LeaderMemory renewedAt(long nanos) {
         return new LeaderMemory(
                 lease,
                 everLed,
                 Optional.of(nanos),
-                keptLast,
+                justRenewed,
                 brokenSince,
-                standbysAt,
-                letsLeaseEnd,
-                ledBeforeTheMode,
+                highestStandbyLsn,
+                letsLeaseExpire,
+                ledBeforeUnsupportedMode,
                 slotsSeen);
     }
 
-    LeaderMemory keptLast(boolean kept) {
+    LeaderMemory justRenewed(boolean kept) {
         return new LeaderMemory(
-                lease, everLed, lastKept, kept, brokenSince, standbysAt, letsLeaseEnd, ledBeforeTheMode, slotsSeen);
+                lease,
+                everLed,
+                lastRenewal,
+                kept,
+                brokenSince,
+                highestStandbyLsn,
+                letsLeaseExpire,
+                ledBeforeUnsupportedMode,
+                slotsSeen);
     }
 
-    public LeaderMemory lettingLeaseEnd() {
+    public LeaderMemory lettingLeaseExpire() {
         return new LeaderMemory(
-                lease, everLed, lastKept, keptLast, brokenSince, standbysAt, true, ledBeforeTheMode, slotsSeen);
+                lease,
+                everLed,
+                lastRenewal,
+                justRenewed,
+                brokenSince,
+                highestStandbyLsn,
+                true,
+                ledBeforeUnsupportedMode,
+                slotsSeen);
     }
 }

@@ -5,16 +5,13 @@ import java.util.TreeMap;
 import org.pgregent.core.model.TaskKind;
 
 /**
- * What one decision leaves to the next. Immutable; every change is a new one. Each part has one owner, which says how it follows from
- * what is seen ({@code updated}). All nanos are of this node's monotonic clock.
- *
- * @param startedNanos when this agent made its first decision
- * @param ending this agent is about to end, and why
+ * The immutable state that is carried from one HA cycle to the next. All nanosecond values are from this node's
+ * monotonic clock. {@code ending} is the reason why the agent is about to exit, if it is.
  */
 public record Memory(
         long startedNanos,
         Optional<String> ending,
-        StoreMemory store,
+        DcsMemory dcs,
         LeaderMemory leader,
         FencingMemory fencing,
         RaceMemory race,
@@ -26,9 +23,8 @@ public record Memory(
         StandbyMemory standby,
         TaskMemory tasks) {
 
-    /** One of the parts. */
     public sealed interface Part
-            permits StoreMemory,
+            permits DcsMemory,
                     LeaderMemory,
                     FencingMemory,
                     RaceMemory,
@@ -40,12 +36,11 @@ public record Memory(
                     StandbyMemory,
                     TaskMemory {}
 
-    /** Nothing yet. */
     public static Memory startingAt(long nanos) {
         return new Memory(
                 nanos,
                 Optional.empty(),
-                StoreMemory.startingAt(nanos),
+                DcsMemory.startingAt(nanos),
                 LeaderMemory.NONE,
                 FencingMemory.NONE,
                 RaceMemory.NONE,
@@ -58,13 +53,13 @@ public record Memory(
                 TaskMemory.NONE);
     }
 
-    /** The memory before the rules are asked. Each part is made from what the others were at the last decision. */
+    /** Updates all parts before the rules run. Each part sees the others as they were in the last HA cycle. */
     static Memory updated(Situation s) {
         Memory last = s.memory();
         return new Memory(
                 last.startedNanos,
                 last.ending,
-                last.store.updated(s),
+                last.dcs.updated(s),
                 last.leader.updated(s),
                 last.fencing.updated(s),
                 last.race.updated(s),
@@ -81,7 +76,6 @@ public record Memory(
         return Optional.ofNullable(tasks.failures().get(kind));
     }
 
-    /** These tasks may be tried again at once. */
     public Memory withoutFailure(TaskKind... kinds) {
         TreeMap<TaskKind, TaskMemory.Failure> failures = new TreeMap<>(tasks.failures());
         for (TaskKind kind : kinds) {
@@ -91,10 +85,9 @@ public record Memory(
     }
 
     public Memory ending(String why) {
-        return with(Optional.of(why), store);
+        return with(Optional.of(why), dcs);
     }
 
-    /** The same with this part in the place of the one of its kind. */
     public Memory with(Part next) {
         return with(ending, next);
     }
@@ -103,7 +96,7 @@ public record Memory(
         return new Memory(
                 startedNanos,
                 ends,
-                next instanceof StoreMemory part ? part : store,
+                next instanceof DcsMemory part ? part : dcs,
                 next instanceof LeaderMemory part ? part : leader,
                 next instanceof FencingMemory part ? part : fencing,
                 next instanceof RaceMemory part ? part : race,

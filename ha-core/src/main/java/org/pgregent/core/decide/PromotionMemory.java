@@ -7,12 +7,11 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 
 /**
- * How far this node is with its promotion, since it took the leader key.
+ * The progress of this node's promotion since it acquired the leader key.
  *
- * @param check what the check before the promotion found
- * @param nextTimeline the number that this node took from the store for the timeline it begins
- * @param allowed pre_promote has allowed the promotion
- * @param announced this node's member key is to say that it may become primary, though its PostgreSQL is stopped
+ * @param nextTimeline the timeline number that this node reserved in the DCS for its promotion
+ * @param allowed whether the pre_promote script has succeeded
+ * @param announced whether the member key must say that this node may become primary, although PostgreSQL is stopped
  */
 public record PromotionMemory(
         Optional<Check> check, Optional<Timeline> nextTimeline, boolean allowed, boolean announced)
@@ -21,23 +20,20 @@ public record PromotionMemory(
     static final PromotionMemory NONE = new PromotionMemory(Optional.empty(), Optional.empty(), false, false);
 
     /**
-     * The outcome of the check before a promotion. It is kept if PostgreSQL is restarted before it is primary, because a
-     * restarted standby tells less WAL than it has until all is replayed.
-     *
-     * @param place where this node's WAL ended then; empty if a person named this node, wherever it was
-     * @param onceMore PostgreSQL ended during its promotion, and got its second and last try
+     * The WAL position with which this node passed the check before promotion. If PostgreSQL exits, the promotion is
+     * retried once with this position, because a restarted standby reports too low an LSN until it has replayed its
+     * WAL. {@code walEnd} is empty if an operator chose this node regardless of its LSN.
      */
-    public record Check(Optional<Place> place, boolean onceMore) {}
+    public record Check(Optional<WalEnd> walEnd, boolean secondAttempt) {}
 
-    /** How far a node's WAL goes. */
-    public record Place(Timeline timeline, Lsn position) {
+    public record WalEnd(Timeline timeline, Lsn position) {
 
-        public static Optional<Place> of(Optional<Timeline> timeline, Optional<Lsn> position) {
-            return timeline.flatMap(known -> position.map(at -> new Place(known, at)));
+        public static Optional<WalEnd> of(Optional<Timeline> timeline, Optional<Lsn> position) {
+            return timeline.flatMap(known -> position.map(at -> new WalEnd(known, at)));
         }
 
-        /** The timeline counts first: a former primary may have more bytes than the node that went on without it. */
-        public boolean isAheadOf(Place other) {
+        /** Compares timelines first, because a former primary may have a higher LSN than the node that replaced it. */
+        public boolean isAheadOf(WalEnd other) {
             return timeline.equals(other.timeline)
                     ? position.isAfter(other.position)
                     : other.timeline.isBefore(timeline);
@@ -62,9 +58,8 @@ public record PromotionMemory(
         return new PromotionMemory(check, Optional.of(next), allowed, announced);
     }
 
-    /** PostgreSQL ended during its promotion. */
-    public PromotionMemory onceMore() {
-        return new PromotionMemory(check.map(c -> new Check(c.place(), true)), Optional.empty(), allowed, announced);
+    public PromotionMemory retryingOnce() {
+        return new PromotionMemory(check.map(c -> new Check(c.walEnd(), true)), Optional.empty(), allowed, announced);
     }
 
     PromotionMemory announcing() {

@@ -7,29 +7,32 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 
 /**
- * What counts in the next race for the leader key.
+ * The state that affects the next leader election.
  *
- * @param noRaceUntil this node gave up the lead, and lets others race first until then
- * @param tookFor the version of the order for which this node took the leader key
- * @param received the end of this node's WAL, and since when it is there
- * @param followed which node PostgreSQL followed when this agent began, until a leader is seen
+ * @param noRaceUntil until when this node stays out of elections, because it gave up leadership
+ * @param acquiredForRequest the version of the /failover request for which this node acquired the leader key
+ * @param followed the node that PostgreSQL was following when this agent started; relevant until a leader is seen
  */
 public record RaceMemory(
-        Optional<Long> noRaceUntil, Optional<String> tookFor, Optional<Received> received, Optional<NodeName> followed)
+        Optional<Long> noRaceUntil,
+        Optional<String> acquiredForRequest,
+        Optional<Received> received,
+        Optional<NodeName> followed)
         implements Memory.Part {
 
     static final RaceMemory NONE =
             new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
 
-    /** A position that was the latest at the last look. */
+    /** This node's latest WAL position, and when it was first seen. */
     public record Received(Lsn position, long sinceNanos) {}
 
     RaceMemory updated(Situation s) {
-        Optional<String> order = s.request().map(Versioned::version);
+        Optional<String> requestVersion = s.request().map(Versioned::version);
         return new RaceMemory(
-                // Another node has led since, which is why this one held back.
+                // Stop staying out of elections as soon as another node has become leader.
                 noRaceUntil.filter(until -> !s.anotherLeads()),
-                tookFor.filter(version -> !s.cluster().reachable() || order.equals(Optional.of(version))),
+                acquiredForRequest.filter(
+                        version -> !s.cluster().reachable() || requestVersion.equals(Optional.of(version))),
                 hasNewPosition(s)
                         ? s.postgres()
                                 .wal()
@@ -39,15 +42,14 @@ public record RaceMemory(
                 followed.or(() -> followedAtFirst(s)));
     }
 
-    /** This node's WAL ends elsewhere than at the last decision. */
     boolean hasNewPosition(Situation s) {
         Optional<Lsn> position = s.postgres().wal().position();
         return position.isPresent() && !position.equals(received.map(Received::position));
     }
 
-    /** PostgreSQL's files forget which node it followed when it is started without a leader. */
+    /** Returns this standby's upstream at agent start, before a start without a leader clears primary_conninfo. */
     private static Optional<NodeName> followedAtFirst(Situation s) {
-        return s.nobodyLeads() && s.memory().store().lastLeader().isEmpty()
+        return s.nobodyLeads() && s.memory().dcs().lastLeader().isEmpty()
                 ? s.postgres()
                         .upstream()
                         .filter(upstream -> s.postgres().standbySignal())
@@ -56,10 +58,10 @@ public record RaceMemory(
     }
 
     public RaceMemory noRaceUntil(long nanos) {
-        return new RaceMemory(Optional.of(nanos), tookFor, received, followed);
+        return new RaceMemory(Optional.of(nanos), acquiredForRequest, received, followed);
     }
 
-    public RaceMemory tookFor(Optional<String> version) {
+    public RaceMemory acquiredForRequest(Optional<String> version) {
         return new RaceMemory(noRaceUntil, version, received, followed);
     }
 }

@@ -6,29 +6,21 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 
-/**
- * Whether this node's WAL is part of the leader's.
- *
- * @param comparing the leader and timeline that a running comparison is about
- * @param verdict what the last comparison found
- */
-public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdict) implements Memory.Part {
+/** The running check and the last result of checking whether this node's WAL has diverged from the leader's. */
+public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<DivergenceResult> verdict)
+        implements Memory.Part {
 
     static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty());
 
-    /** A leader on a timeline. */
-    public record Rival(NodeName leader, Optional<Timeline> timeline) {}
+    public record ComparedLeader(NodeName leader, Optional<Timeline> timeline) {}
 
-    /**
-     * What comparing with a rival found.
-     *
-     * @param sinceNanos when
-     * @param restarted PostgreSQL was restarted since, because it did not stream all the same
-     */
-    public record Verdict(Rival rival, Divergence divergence, long sinceNanos, boolean restarted) {}
+    /** The result of a divergence check. {@code restarted}: the standby was restarted since, to make it stream. */
+    public record DivergenceResult(
+            ComparedLeader comparedLeader, Divergence divergence, long sinceNanos, boolean restarted) {}
 
     RecoveryMemory updated(Situation s) {
-        // It may have read past the fork from an archive since it was compared with the leader.
+        // Discard a "not diverged" result if the standby has since replayed more WAL from the archive, because that WAL
+        // may go past the point where the leader's timeline forked.
         boolean readOn = s.memory().race().hasNewPosition(s)
                 && s.postgres().isReplica()
                 && !s.postgres().isStreaming();
@@ -43,24 +35,26 @@ public record RecoveryMemory(Optional<Rival> comparing, Optional<Verdict> verdic
             case CHECK_DIVERGENCE ->
                 comparing(Optional.empty()).with(comparing.flatMap(rival -> task.divergence()
                         .filter(d -> d != Divergence.UNKNOWN)
-                        .map(d -> new Verdict(rival, d, now, false))));
-            case REWIND -> done ? with(verdict.map(v -> new Verdict(v.rival(), Divergence.NONE, now, false))) : next;
+                        .map(d -> new DivergenceResult(rival, d, now, false))));
+            case REWIND ->
+                done
+                        ? with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), Divergence.NONE, now, false)))
+                        : next;
             case REMOVE_DATA -> done ? with(Optional.empty()) : next;
             case CLONE, REINITIALIZE, CRASH_RECOVERY -> with(Optional.empty());
             default -> task.kind().makesWritable() ? with(Optional.empty()) : next;
         };
     }
 
-    private RecoveryMemory with(Optional<Verdict> found) {
+    private RecoveryMemory with(Optional<DivergenceResult> found) {
         return new RecoveryMemory(comparing, found);
     }
 
-    public RecoveryMemory comparing(Optional<Rival> rival) {
+    public RecoveryMemory comparing(Optional<ComparedLeader> rival) {
         return new RecoveryMemory(rival, verdict);
     }
 
-    /** PostgreSQL is restarted, for it does not stream although its WAL is part of the leader's. */
     public RecoveryMemory restarted() {
-        return with(verdict.map(v -> new Verdict(v.rival(), v.divergence(), v.sinceNanos(), true)));
+        return with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), v.divergence(), v.sinceNanos(), true)));
     }
 }

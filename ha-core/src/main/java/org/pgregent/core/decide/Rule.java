@@ -3,23 +3,19 @@ package org.pgregent.core.decide;
 import java.util.Optional;
 import java.util.function.Function;
 
-/**
- * One sentence of the rule book, and the function that tells whether and how it applies.
- *
- * @param inPause whether it is asked in pause, too
- */
+/** One HA rule. {@code applies} returns its decision, if any; {@code inPause} enables it in maintenance mode. */
 public record Rule(String sentence, boolean inPause, Function<Situation, Optional<Decision>> applies) {
 
     public static Rule rule(String sentence, Function<Situation, Optional<Decision>> applies) {
         return new Rule(sentence, true, applies);
     }
 
-    /** In pause a person does by hand what this rule would do. */
+    /** Returns a copy of this rule that is skipped in maintenance mode, where the operator acts manually instead. */
     public Rule notInPause() {
         return new Rule(sentence, false, applies);
     }
 
-    /** Gives a {@linkplain Decision#remedy remedy} to all decisions of a rule that can wait or retry indefinitely. */
+    /** Adds advice for the operator to all decisions of this rule, for rules that can wait or retry forever. */
     public Rule withRemedy(String text) {
         return new Rule(sentence, inPause, s -> applies.apply(s).map(decision -> decision.withRemedy(text)));
     }

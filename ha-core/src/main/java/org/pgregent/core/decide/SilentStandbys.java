@@ -11,25 +11,23 @@ import org.pgregent.core.model.Now;
 import org.pgregent.core.model.SyncState;
 
 /**
- * The standbys that confirmed nothing while commits waited, although another standby had those commits. PostgreSQL shows such a standby
- * as streaming until {@code wal_sender_timeout}. A standby that is slow but makes progress is not silent.
- *
- * @param stall the current wait, during which no commit has been acknowledged
- * @param missed for each silent standby, when it last lacked the waiting commits
+ * Tracks unresponsive ("silent") standbys, to replace them as synchronous standbys before {@code wal_sender_timeout}. A
+ * standby is silent if commits are waiting, another standby has received their WAL, and it confirms nothing. A slow
+ * standby that makes progress is not silent. {@code missed} records when each standby was last silent.
  */
 public record SilentStandbys(Optional<Stall> stall, Map<String, Position> missed) {
 
     public static final SilentStandbys NONE = new SilentStandbys(Optional.empty(), Map.of());
 
-    private static final Duration PATIENCE = Duration.ofSeconds(1);
+    private static final Duration STALL_THRESHOLD = Duration.ofSeconds(1);
 
-    /** Otherwise a standby with a high {@code sync_priority} and a bad network would be chosen again at once, over and over. */
+    /** How long an unresponsive standby stays the last choice as synchronous standby, to prevent flapping. */
     private static final Duration PROBATION = Duration.ofMinutes(1);
 
-    /** Where the primary's WAL ended at that time. */
+    /** The end of the primary's WAL at a given time. */
     public record Position(long nanos, Lsn lsn) {}
 
-    /** @param first the state of replication when the wait was first seen */
+    /** A period in which commits wait and none is acknowledged. {@code first} is the state at its start. */
     public record Stall(Position start, SyncState first) {}
 
     SilentStandbys updated(Situation s) {
@@ -46,22 +44,21 @@ public record SilentStandbys(Optional<Stall> stall, Map<String, Position> missed
                 .or(() -> s.postgres().wal().written().map(end -> new Stall(new Position(now, end), state)))
                 .filter(known -> state.clientsWait() && known.start().lsn().isAfter(state.acknowledged()));
         current.map(Stall::start)
-                .filter(start -> s.now().since(start.nanos()).compareTo(PATIENCE) >= 0)
+                .filter(start -> s.now().since(start.nanos()).compareTo(STALL_THRESHOLD) >= 0)
                 .map(Position::lsn)
-                .filter(awaited -> state.spareSenders().anyMatch(spare -> !awaited.isAfter(spare.confirmed())))
+                .filter(awaited -> state.asyncSenders().anyMatch(spare -> !awaited.isAfter(spare.confirmed())))
                 .ifPresent(
                         awaited -> lacking(state, awaited).forEach(name -> next.put(name, new Position(now, awaited))));
         return new SilentStandbys(current, next);
     }
 
-    /** Asynchronous standbys are included, because one that lacks the waiting commits is no replacement. */
+    /** Returns the synchronous and asynchronous standbys that have not confirmed the awaited LSN. */
     private static Stream<String> lacking(SyncState state, Lsn awaited) {
         return Stream.concat(
-                        state.names().standbys().stream(), state.spareSenders().map(SyncState.Sender::name))
+                        state.names().standbys().stream(), state.asyncSenders().map(SyncState.Sender::name))
                 .filter(name -> awaited.isAfter(state.confirmedBy(name).orElse(Lsn.ZERO)));
     }
 
-    /** How long ago this standby was last silent; longer than for any other if it was not. */
     public Duration sinceSilent(String name, Now now) {
         return Optional.ofNullable(missed.get(name))
                 .map(position -> now.since(position.nanos()))

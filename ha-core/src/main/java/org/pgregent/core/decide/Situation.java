@@ -23,16 +23,16 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WriteRight;
 
-/** The five inputs of a decision, with the predicates that let rules read as sentences. */
+/** The inputs of one HA cycle's decision, with the predicates and helper methods that the HA rules use. */
 public record Situation(ClusterView cluster, NodeView node, Settings settings, Now now, Memory memory) {
 
-    // --- who leads -------------------------------------------------------------------------------------------------
+    // --- Leadership ------------------------------------------------------------------------------------------------
 
     public NodeName me() {
         return node.name();
     }
 
-    /** The leader key names this node and hangs on its present lease, and that lease is not known to be lost. */
+    /** Whether the leader key names this node and is attached to its current lease, not known to be expired. */
     public boolean iLead() {
         return cluster.reachable()
                 && node.lease().isHeld()
@@ -43,15 +43,15 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                         .orElse(false);
     }
 
-    /** The leader key names this node but hangs on another lease: a former process of this agent took it. */
-    public boolean myFormerSelfLeads() {
+    /** Whether the leader key names this node but is attached to an old lease, such as the previous agent's. */
+    public boolean holdsKeyOnFormerLease() {
         return namedOnAnotherLease()
-                && (!memory.leader().everLed() || failsafe().leftTheKeyBehind(cluster));
+                && (!memory.leader().everLed() || failsafe().holdsKeyOnOldLease(cluster));
     }
 
-    /** The same, but this process has led itself: so another agent with the same name took the key. */
-    public boolean namesakeLeads() {
-        return namedOnAnotherLease() && !myFormerSelfLeads();
+    /** Whether another agent that uses the same node name has taken the leader key since this process was leader. */
+    public boolean duplicateNameLeads() {
+        return namedOnAnotherLease() && !holdsKeyOnFormerLease();
     }
 
     private boolean namedOnAnotherLease() {
@@ -69,33 +69,29 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return cluster.reachable() && cluster.leader().isEmpty();
     }
 
-    /** The store does not answer, and this node led when it last did. */
     public boolean iLedBeforeTheOutage() {
         return !cluster.reachable()
                 && memory.leader().lease().isPresent()
                 && memory.leader().lease().equals(node.lease().id());
     }
 
-    // --- the lease -------------------------------------------------------------------------------------------------
+    // --- Lease and permission to write -----------------------------------------------------------------------------
 
     public LeaseView lease() {
         return node.lease();
     }
 
-    /** This node has a lease, and PostgreSQL need not stop yet: the stop margin before the lease's end has not begun. */
+    /** Whether this node has a lease with more time left than the margin that is reserved for stopping PostgreSQL. */
     public boolean leaseHasTime() {
         return !lease().lost() && !lease().writeRight().isOverAt(now.monotonicNanos());
     }
 
-    /**
-     * Until when PostgreSQL may take writes here. This node's lease counts while the store answers, and during an outage if this node led
-     * before it.
-     */
+    /** Returns the permission to accept writes. In a DCS outage, the lease grants it only if this node was leader. */
     public WriteRight writeRight() {
         boolean leaseCounts = !lease().lost() && (cluster.reachable() || iLedBeforeTheOutage());
         WriteRight byLease = leaseCounts ? lease().writeRight() : WriteRight.NONE;
         if (nobodyLeads() && node.guard().isArmed() && node.guard().endsBefore(byLease)) {
-            // Without the leader key the guard gets no new deadline, however often the lease is renewed.
+            // With no leader key, the guard's deadline is not extended, so it limits the permission to write.
             byLease = new WriteRight(
                     byLease.source(), node.guard().deadlineNanos().orElseThrow(), byLease.times());
         }
@@ -108,19 +104,19 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return memory.fencing().failsafe();
     }
 
-    /** PostgreSQL must be on its way down. */
+    /** Whether the permission to accept writes has expired, so that a primary must be stopped now. */
     public boolean mayNotWrite() {
         return writeRight().isOverAt(now.monotonicNanos());
     }
 
-    /** The margins that go with the lease, or with the one this node would get. */
     public SafeTimes times() {
         return lease().times().orElseGet(() -> SafeTimes.of(settings.ttl()));
     }
 
     /**
-     * This agent found a running primary and does not lead yet. That primary may run until the guard's deadline is near, which a
-     * former agent set. If no guard knows a deadline, it may run for one retry_timeout, and only while the store answers.
+     * Returns the permission to write for a primary that was already running when this agent started, until the agent
+     * becomes leader. It lasts until shortly before the guard's deadline, which the previous agent process set. If the
+     * guard has no deadline, it lasts for one retry_timeout, and only while the DCS is reachable.
      */
     private WriteRight adopted() {
         boolean asked = node.guard().alive() || memory.fencing().guardTried().isPresent();
@@ -137,25 +133,24 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 times());
     }
 
-    /** The guard has confirmed a deadline within this lease, and it is not reached yet. */
+    /** Whether the guard has acknowledged a deadline that lies within the current lease and is not imminent. */
     public boolean guardCovers() {
         return node.guard().covers(lease().writeRight(), now.monotonicNanos());
     }
 
-    // --- this node -------------------------------------------------------------------------------------------------
+    // --- State of this node ----------------------------------------------------------------------------------------
 
     public PostgresView postgres() {
         return node.postgres();
     }
 
-    /** PostgreSQL runs as a leader's does: it is primary. In a standby cluster the leader would be a standby, too. */
+    /** Whether PostgreSQL has the leader's role, which is primary as long as standby clusters are unsupported. */
     public boolean isInLeadersRole() {
         return postgres().isPrimary();
     }
 
-    /** Where this node's WAL ends. */
-    public Optional<PromotionMemory.Place> place() {
-        return PromotionMemory.Place.of(
+    public Optional<PromotionMemory.WalEnd> walEnd() {
+        return PromotionMemory.WalEnd.of(
                 postgres().wal().timeline(), postgres().wal().position());
     }
 
@@ -184,26 +179,22 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 && !cluster.systemId().equals(postgres().systemId());
     }
 
-    /** The last attempt of this kind failed, and it is too early for the next. */
     public boolean backingOff(TaskKind kind) {
         return memory.failure(kind)
                 .map(f -> !now.isAtOrAfter(f.notBeforeNanos()))
                 .orElse(false);
     }
 
-    /** The task that ended since the last decision. */
     Optional<TaskView> justEnded() {
         return node.task().filter(t -> !t.isRunning() && t.id() > memory.tasks().lastEnded());
     }
 
-    /** Such as {@code " (last attempt failed: …)"}, or nothing. */
     public String lastFailure(TaskKind kind) {
         return memory.failure(kind)
                 .map(f -> " (attempt " + f.times() + " failed: " + f.why() + ")")
                 .orElse("");
     }
 
-    /** The cluster went on with a later timeline than this node's. */
     public boolean behindTheClusterTimeline() {
         Optional<Timeline> mine = postgres().wal().timeline();
         return mine.isPresent()
@@ -212,10 +203,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Where the cluster's timeline began, if this node's timeline has the same number but began elsewhere. A number can be used twice
-     * after the DCS has lost its data.
+     * Returns the LSN at which the cluster's timeline began, if this node's timeline has the same number but began at
+     * another LSN. A timeline number can be used twice after the DCS has lost its data.
      */
-    public Optional<Lsn> switchPointOfTwin() {
+    public Optional<Lsn> conflictingSwitchPoint() {
         List<PostgresView.HistoryLine> own = postgres().history();
         if (own.isEmpty() || !postgres().wal().timeline().equals(cluster.timeline())) {
             return Optional.empty();
@@ -227,14 +218,13 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .filter(recorded -> !recorded.equals(own.get(own.size() - 1).switchPoint()));
     }
 
-    // --- the others ------------------------------------------------------------------------------------------------
+    // --- Other members ---------------------------------------------------------------------------------------------
 
-    /** The key sync, if it says which nodes may lead. */
+    /** Returns the /sync key if it currently restricts which nodes may become leader. */
     public Optional<SyncView> sync() {
         return cluster.bindingSync(settings);
     }
 
-    /** Synchronous replication is not active, or this node is in the key sync. */
     public boolean syncAdmits(NodeName name) {
         return sync().map(key -> key.isMember(name)).orElse(true);
     }
@@ -243,36 +233,31 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return anotherLeads() ? cluster.leaderMember() : Optional.empty();
     }
 
-    /** Others can read in this node's member key that it is primary, or may become primary. */
-    public boolean isOnRecordAsPrimary() {
+    public boolean isPublishedAsPrimary() {
         return cluster.member(me())
-                .filter(m -> m.mayBecomePrimary() || m.saysPrimary() && !m.saysDown())
+                .filter(m -> m.mayBecomePrimary() || m.reportsPrimary() && !m.reportsDown())
                 .isPresent();
     }
 
     /**
-     * PostgreSQL is not started as primary before this node's member key says so. Example: n2 leads, and its PostgreSQL crashed. A person deletes
-     * the leader key while n2 starts it again, and n3 takes the key. Only the member key tells n3 that n2 may write.
-     *
-     * @return empty if the member key says so
+     * Returns a decision to wait until this node's member key announces a start as primary, or empty once it does.
+     * Example: leader n2 restarts its crashed PostgreSQL. Meanwhile an operator deletes the leader key, and n3 acquires
+     * it. Only n2's member key shows n3 that n2 may accept writes.
      */
     public Optional<Decision> announceStart(Memory next) {
-        return isOnRecordAsPrimary()
+        return isPublishedAsPrimary()
                 ? Optional.empty()
                 : then(
                         new Action.Wait(),
-                        "not starting as primary before this node's member key says so",
+                        "not starting as primary until this node's member key in the DCS announces the new role",
                         next.with(next.promotion().announcing()));
     }
 
-    /** The leader's PostgreSQL runs as primary, by its own account. */
     public boolean leaderIsUp() {
-        return leaderMember().map(m -> m.isRunning() && m.saysPrimary()).orElse(false);
+        return leaderMember().map(m -> m.isRunning() && m.reportsPrimary()).orElse(false);
     }
 
-    /**
-     * Where this node should stream from: the member named by replicatefrom if it is there, else the leader; empty with nostream.
-     */
+    /** Returns the replicatefrom member if it is running, otherwise the leader. Empty with the nostream tag. */
     public Optional<Upstream> wantedUpstream() {
         if (node.tags().noStream()) {
             return Optional.empty();
@@ -285,7 +270,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return chosen.isPresent() ? chosen : leaderMember().flatMap(MemberView::asUpstream);
     }
 
-    /** By the cluster's record this timeline began with the promotion of another node. */
+    /** Whether the /history key shows that the promotion of another node began this timeline. */
     public boolean timelineBegunByAnother(Timeline timeline) {
         return cluster.history().stream()
                 .flatMap(history -> history.value().stream())
@@ -294,43 +279,42 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .anyMatch(begunBy -> !begunBy.equals(node.name().value()));
     }
 
-    /** The cluster's present timeline began, by its record, with the promotion of another node. */
     public boolean anotherBeganThePresentTimeline() {
         return cluster.timeline().map(this::timelineBegunByAnother).orElse(false);
     }
 
-    public Optional<RecoveryMemory.Rival> rival() {
-        return leaderMember().map(m -> new RecoveryMemory.Rival(m.name(), m.timeline()));
+    public Optional<RecoveryMemory.ComparedLeader> comparedLeader() {
+        return leaderMember().map(m -> new RecoveryMemory.ComparedLeader(m.name(), m.timeline()));
     }
 
-    // --- what a person asked for ------------------------------------------------------------------------------------
+    // --- Switchover and failover requests --------------------------------------------------------------------------
 
-    /** What the failover key asks for, if anything. */
     public Optional<Versioned<FailoverRequest>> request() {
         return cluster.reachable() ? cluster.failover().filter(r -> !r.value().isEmpty()) : Optional.empty();
     }
 
-    /** The same, if it is to be done now: a leader takes the time out of a scheduled one when that has come. */
-    public Optional<Versioned<FailoverRequest>> order() {
+    /** Returns the /failover request if it is due. The leader removes scheduled_at when that time has come. */
+    public Optional<Versioned<FailoverRequest>> dueRequest() {
         return request().filter(r -> r.value().scheduledAt().isEmpty());
     }
 
-    /** A person named this node as the next leader. */
-    public boolean isAskedToLead() {
-        return order().map(r -> r.value().names(me())).orElse(false);
+    public boolean isRequestedCandidate() {
+        return dueRequest().map(r -> r.value().names(me())).orElse(false);
     }
 
-    /** A person ordered a failover to this node, and accepts the loss of commits that it lacks. */
-    public boolean isForcedToLead() {
-        return order().map(r -> r.value().names(me()) && !r.value().isSwitchover())
+    /** Whether an operator requested a failover to this node, thereby accepting the loss of commits that it lacks. */
+    public boolean isFailoverCandidate() {
+        return dueRequest()
+                .map(r -> r.value().names(me()) && !r.value().isSwitchover())
                 .orElse(false);
     }
 
-    /** A person named this node, or it took the key in a switchover without a named candidate. */
-    public boolean leadsByOrder() {
-        return isAskedToLead()
-                || order().map(Versioned::version)
-                        .filter(version -> memory.race().tookFor().equals(Optional.of(version)))
+    /** Whether this node is the requested candidate, or acquired the leader key in a switchover without a candidate. */
+    public boolean leadsByRequest() {
+        return isRequestedCandidate()
+                || dueRequest()
+                        .map(Versioned::version)
+                        .filter(version -> memory.race().acquiredForRequest().equals(Optional.of(version)))
                         .isPresent();
     }
 
@@ -338,26 +322,26 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return memory.handover().progress().map(h -> h.phase() == phase).orElse(false);
     }
 
-    /** In pause a primary runs without a guard. But until a node has become primary, the guard covers it in pause, too. */
+    /** Whether the guard is needed despite maintenance mode, which is only while this node is becoming primary. */
     public boolean guardedInPause() {
         if (!paused() || postgres().isPrimary()) {
             return false;
         }
-        boolean becoming = node.promotionAsked() && !postgres().isStopped()
+        boolean becoming = node.promotionRequested() && !postgres().isStopped()
                 || node.runningTask().map(t -> t.kind().makesWritable()).orElse(false);
-        // Also while the store does not answer: then only the guard could stop it.
-        return becoming || iLead() && (leadsByOrder() || isHandingOver(HandoverMemory.Phase.TAKE_BACK));
+        // The guard stays active during a promotion even if the DCS is unreachable, because then only the guard could
+        // stop the new primary.
+        return becoming || iLead() && (leadsByRequest() || isHandingOver(HandoverMemory.Phase.TAKE_BACK));
     }
 
-    /** This node gives up the lead and stands back for one ttl, so that another node can take it. */
+    /** Returns the state in which this node stays out of leader elections for one ttl, so that another node can win. */
     public Memory lettingOthersRace() {
         return memory.with(
                 memory.race().noRaceUntil(now.monotonicNanos() + settings.ttl().toNanos()));
     }
 
-    // --- how to say it ---------------------------------------------------------------------------------------------
+    // --- Factory methods for decisions -----------------------------------------------------------------------------
 
-    /** Does this, then looks again at once. */
     public Optional<Decision> then(Action action, String because) {
         return decide(action, because, memory, Duration.ZERO);
     }
@@ -366,7 +350,6 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return decide(action, because, next, Duration.ZERO);
     }
 
-    /** Does nothing until something wakes the loop, or a pass is due. */
     public Optional<Decision> waitBecause(String because) {
         return decide(new Action.Wait(), because, memory, settings.loopWait());
     }
@@ -375,17 +358,15 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return decide(new Action.Wait(), because, memory, atMost);
     }
 
-    /** Does nothing but remember, until something wakes the loop or this time is over. */
     public Optional<Decision> thenSoon(String because, Memory next, Duration atMost) {
         return decide(new Action.Wait(), because, next, atMost);
     }
 
-    /** Does this, then looks again when something wakes the loop, or a pass is due. */
     public Optional<Decision> thenSleep(Action action, String because, Memory next) {
         return decide(action, because, next, settings.loopWait());
     }
 
-    /** Starts long work; its end wakes the loop. */
+    /** Decides to start a background task. Its completion triggers the next HA cycle. */
     public Optional<Decision> start(Action.Task task, String because) {
         return decide(task, because, memory, Duration.ofSeconds(1));
     }
@@ -394,23 +375,23 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return decide(task, because, next, Duration.ofSeconds(1));
     }
 
-    /** Between two renewals of the lease. */
+    /** Returns the maximum interval between two lease renewals. */
     public Duration longestSleep() {
         return times().longestSleep(settings.loopWait(), settings.retryTimeout());
     }
 
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
-        // A renewal is followed by a turn for the other rules. Asking the members is only the first half of a turn,
-        // and a cycle without the DCS is none, because those rules cannot act in it.
+        // justRenewed gives the other rules priority over the next lease renewal. Keep it set if they had no chance to
+        // act in this cycle, because it only queried or awaited the members, or could not reach the DCS.
         boolean noTurn = !cluster.reachable()
                 || action instanceof Action.AskPeers
                 || action instanceof Action.AskFailsafe
                 || action instanceof Action.Wait && node.peers().pending();
         boolean kept = action instanceof Action.KeepLeadership
-                || noTurn && next.leader().keptLast();
-        Memory last = next.leader().keptLast() == kept
+                || noTurn && next.leader().justRenewed();
+        Memory last = next.leader().justRenewed() == kept
                 ? next
-                : next.with(next.leader().keptLast(kept));
-        return Optional.of(new Decision(action, because, last, Pace.sleep(this, action, next, atMost), ""));
+                : next.with(next.leader().justRenewed(kept));
+        return Optional.of(new Decision(action, because, last, SleepCalculator.sleep(this, action, next, atMost), ""));
     }
 }

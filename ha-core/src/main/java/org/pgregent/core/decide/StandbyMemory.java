@@ -6,14 +6,14 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.TaskKind;
 
 /**
- * Why this node should not be a synchronous standby for now.
+ * The reasons why this node should temporarily not be a synchronous standby.
  *
- * @param leavingSince its PostgreSQL is to be stopped or restarted
- * @param copyRunsSince its data is a fresh copy, on which PostgreSQL runs
- * @param goal where the leader was at some moment after that; all commits that this node confirmed with its former data lie before it
+ * @param leavingSince since when a stop or restart of PostgreSQL has been pending
+ * @param cloneRunsSince since when PostgreSQL has been running on a new clone that has not caught up yet
+ * @param goal the leader's WAL position that a new clone must reach to have all commits that this node ever confirmed
  */
 public record StandbyMemory(
-        Optional<Long> leavingSince, Optional<Long> copyRunsSince, Optional<PromotionMemory.Place> goal)
+        Optional<Long> leavingSince, Optional<Long> cloneRunsSince, Optional<PromotionMemory.WalEnd> goal)
         implements Memory.Part {
 
     static final StandbyMemory NONE = new StandbyMemory(Optional.empty(), Optional.empty(), Optional.empty());
@@ -25,27 +25,27 @@ public record StandbyMemory(
         Optional<Long> now = Optional.of(s.now().monotonicNanos());
         boolean leaves =
                 s.node().shutdownRequested() || s.memory().restart().underWay().isPresent();
-        boolean copyRuns = s.postgres().sync().freshCopy()
+        boolean copyRuns = s.postgres().sync().newClone()
                 && s.postgres().isReplica()
                 && !s.node().isRunning(TaskKind.REINITIALIZE);
-        Optional<Long> since = copyRuns ? copyRunsSince.or(() -> now) : Optional.empty();
+        Optional<Long> since = copyRuns ? cloneRunsSince.or(() -> now) : Optional.empty();
         return new StandbyMemory(
                 leaves ? leavingSince.or(() -> now) : Optional.empty(),
                 since,
-                since.flatMap(at -> goal.or(() -> placeOfLeader(s, at))));
+                since.flatMap(at -> goal.or(() -> leaderWalEnd(s, at))));
     }
 
-    private static Optional<PromotionMemory.Place> placeOfLeader(Situation s, long askedAfter) {
+    private static Optional<PromotionMemory.WalEnd> leaderWalEnd(Situation s, long askedAfter) {
         Optional<NodeName> leader = s.leaderMember().map(MemberView::name);
         return s.node().peers().answers().stream()
                 .filter(answer -> answer.writable() && leader.equals(Optional.of(answer.name())))
                 .findFirst()
-                .filter(answer -> s.node().peers().countFor(askedAfter, s.now()))
-                .flatMap(answer -> PromotionMemory.Place.of(answer.timeline(), answer.position()));
+                .filter(answer -> s.node().peers().areFresh(askedAfter, s.now()))
+                .flatMap(answer -> PromotionMemory.WalEnd.of(answer.timeline(), answer.position()));
     }
 
-    /** While it is unfit, this node publishes the tag nosync, which a leader that runs Patroni obeys, too. */
+    /** Whether this node must not be a synchronous standby. It then publishes nosync, which Patroni obeys too. */
     public boolean isUnfit() {
-        return leavingSince.isPresent() || copyRunsSince.isPresent();
+        return leavingSince.isPresent() || cloneRunsSince.isPresent();
     }
 }

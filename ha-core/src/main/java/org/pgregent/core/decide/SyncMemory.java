@@ -14,14 +14,12 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Versioned;
 
 /**
- * A leader's progress with synchronous replication. It ends with the leader key.
+ * The leader's state for managing synchronous replication. It is discarded when the node loses the leader key.
  *
- * @param leadsSince when this node first saw the key as its own
- * @param openVersion a write of the key sync at this version may still be on its way, also one of a former agent or leader
- * @param names those that this agent gave to the running PostgreSQL
- * @param primarySince since when that PostgreSQL is seen as primary
- * @param changedNanos when the last step was taken; the next one is looked for soon after
- * @param misused for each member when a foreign connection last had its name
+ * @param openVersion the version of the /sync key that a delayed write, even by a former leader, could still replace
+ * @param names the synchronous_standby_names that this agent set on the running PostgreSQL
+ * @param changedNanos when the /sync key, that parameter or the role last changed; the agent then polls more often
+ * @param misused for each member, when another client last used its name as application_name
  */
 public record SyncMemory(
         Optional<Long> leadsSince,
@@ -36,19 +34,20 @@ public record SyncMemory(
     static final SyncMemory NONE = new SyncMemory(
             Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), 0, Map.of(), SilentStandbys.NONE);
 
-    /** How far PostgreSQL is with new names. */
+    /** The progress of a change to synchronous_standby_names. */
     public enum Phase {
         ASKED,
-        /** In the file, and the server was told to read it. */
+        /** The new synchronous_standby_names is in the configuration file, and a reload was signalled. */
         SET,
-        /** No process uses other names. */
+        /** All PostgreSQL processes use the new synchronous_standby_names. */
         IN_FORCE
     }
 
     /**
-     * @param commitsWait the checkpointer knows that there are names, these or former ones
-     * @param markers by the pid of each WAL sender: the primary's position when it was first seen with the names in force. All commits
-     *     under former names lie before it
+     * The synchronous_standby_names that this agent has set, and how far it has taken effect.
+     *
+     * @param commitsWait whether the checkpointer has loaded a non-empty value, which makes commits wait for standbys
+     * @param markers for each WAL sender PID, the LSN that its standby must flush to have all earlier commits
      */
     public record Names(
             StandbyNames value,
@@ -68,10 +67,10 @@ public record SyncMemory(
             } else if (done.equals(Optional.of(TaskKind.AWAIT_STANDBY_NAMES)) && phase == Phase.SET) {
                 now = Phase.IN_FORCE;
             }
-            boolean changedByHand = now != Phase.ASKED
+            boolean changedManually = now != Phase.ASKED
                     && pg.role().isPresent()
                     && !pg.sync().names().equals(value);
-            if (changedByHand || !pg.postmasterId().equals(postmaster)) {
+            if (changedManually || !pg.postmasterId().equals(postmaster)) {
                 return Optional.empty();
             }
             Map<Integer, Lsn> next = new TreeMap<>();
@@ -113,7 +112,7 @@ public record SyncMemory(
         return s.cluster().sync().map(Versioned::version);
     }
 
-    /** Each write names the version that it replaces. So once the key has another one, no write without an answer can take effect. */
+    /** Whether no delayed write can still change the /sync key, because its version is past {@code openVersion}. */
     public boolean isSettled(Situation s) {
         return !version(s).equals(openVersion);
     }
@@ -134,7 +133,7 @@ public record SyncMemory(
         return names.filter(Names::commitsWait).isPresent();
     }
 
-    /** The standbys that have flushed their marker. */
+    /** Returns the standbys that have flushed all WAL from before synchronous_standby_names last changed. */
     public Set<String> caughtUp(Situation s) {
         Map<Integer, Lsn> markers = names.map(Names::markers).orElse(Map.of());
         return StandbyNames.setOf(s.postgres().sync().senders().stream()

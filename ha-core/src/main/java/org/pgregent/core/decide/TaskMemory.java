@@ -8,17 +8,11 @@ import java.util.TreeMap;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 
-/**
- * How the long work of this node ended.
- *
- * @param failures for each kind of task how often it failed in a row, and when to try again
- * @param lastEnded the last ended task that is already noted here
- */
+/** The failures of this node's background tasks. {@code lastEnded} is the ID of the last task recorded here. */
 public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) implements Memory.Part {
 
     static final TaskMemory NONE = new TaskMemory(new TreeMap<>(), 0);
 
-    /** Failures in a row. */
     public record Failure(int times, long notBeforeNanos, String why) {}
 
     public TaskMemory {
@@ -41,34 +35,34 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
             next.remove(TaskKind.PROMOTE);
         }
         if (s.iLead() && s.memory().leader().lease().isEmpty()) {
-            // These are tried again for each leader key.
+            // This node has just become leader, so forget the failures from its previous term.
             next.remove(TaskKind.PRE_PROMOTE);
             next.keySet().removeIf(TaskKind::isOfSynchronousMode);
         }
         Optional<TaskView> ended = s.justEnded();
-        ended.ifPresent(task -> note(task, s, next));
+        ended.ifPresent(task -> recordOutcome(task, s, next));
         return new TaskMemory(next, ended.map(TaskView::id).orElse(lastEnded));
     }
 
-    private void note(TaskView task, Situation s, SortedMap<TaskKind, Failure> next) {
+    private void recordOutcome(TaskView task, Situation s, SortedMap<TaskKind, Failure> next) {
         if (task.phase() == TaskView.Phase.FAILED) {
             int times = Optional.ofNullable(failures.get(task.kind()))
                             .map(Failure::times)
                             .orElse(0)
                     + 1;
             long again =
-                    s.now().monotonicNanos() + pauseAfter(task.kind(), times).toNanos();
+                    s.now().monotonicNanos() + retryDelay(task.kind(), times).toNanos();
             next.put(task.kind(), new Failure(times, again, task.failure().orElse("no reason given")));
         } else if (task.phase() == TaskView.Phase.DONE) {
             next.remove(task.kind());
         }
         if (task.kind() == TaskKind.CHECK_DIVERGENCE) {
-            // A failed pg_rewind belonged to an earlier comparison.
+            // A new divergence check makes an earlier pg_rewind failure obsolete.
             next.remove(TaskKind.REWIND);
         }
     }
 
-    private static Duration pauseAfter(TaskKind kind, int times) {
+    private static Duration retryDelay(TaskKind kind, int times) {
         Duration first = kind == TaskKind.CLONE ? Duration.ofSeconds(5) : Duration.ofSeconds(1);
         Duration pause = first.multipliedBy(1L << Math.min(times - 1, 5));
         Duration most = Duration.ofSeconds(kind.isOfSynchronousMode() ? 2 : 30);

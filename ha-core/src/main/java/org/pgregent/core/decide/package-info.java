@@ -1,7 +1,4 @@
-/**
- * The decision: {@link org.pgregent.core.decide.Decider#decide} turns what is seen, wanted and remembered into one action and
- * one sentence why. Pure: no I/O, no clock, no chance, no log, no field that changes.
- */
+/** The decision logic. The code is pure: no I/O, clock, randomness, logging or mutable fields. Internal API. */
 @NullMarked
 package org.pgregent.core.decide;
 

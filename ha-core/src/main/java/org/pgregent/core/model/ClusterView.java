@@ -8,19 +8,16 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * What the store says.
+ * A snapshot of the cluster's keys in the DCS.
  *
- * @param reachable false: the store did not answer, and the rest is what it said last
- * @param readNanos before the read was sent; nothing here is older
- * @param trouble why it did not answer
- * @param initialize the system identifier, or an empty text while a node makes the cluster
- * @param failover what a person asked for, if anything was ever asked for
- * @param history empty when the key is missing
+ * @param reachable false if the DCS did not respond; the other fields are then from the last successful read
+ * @param readNanos the time just before the read was sent, so the data is at least that recent
+ * @param initialize the system identifier, or an empty string while a node bootstraps the cluster
  */
 public record ClusterView(
         boolean reachable,
         long readNanos,
-        Optional<String> trouble,
+        Optional<String> error,
         Optional<Versioned<String>> initialize,
         Optional<Versioned<DynamicConfig>> config,
         Optional<LeaderView> leader,
@@ -31,11 +28,10 @@ public record ClusterView(
         Optional<Versioned<FailsafeMap>> failsafe,
         Optional<Versioned<List<HistoryEntry>>> history) {
 
-    /** Nothing was ever read. */
     public static final ClusterView UNKNOWN = new ClusterView(
             false,
             0,
-            Optional.of("the store has not been read yet"),
+            Optional.of("the DCS has not been read yet"),
             Optional.empty(),
             Optional.empty(),
             Optional.empty(),
@@ -46,7 +42,6 @@ public record ClusterView(
             Optional.empty(),
             Optional.empty());
 
-    /** @param leaseId the lease the leader key hangs on */
     public record LeaderView(NodeName name, Optional<String> leaseId, String version) {}
 
     public ClusterView {
@@ -54,7 +49,6 @@ public record ClusterView(
         members = List.copyOf(members);
     }
 
-    /** The same view, no longer fresh. */
     public ClusterView unreachable(String why) {
         return new ClusterView(
                 false,
@@ -75,7 +69,7 @@ public record ClusterView(
         return members.stream().filter(m -> m.name().equals(name)).findFirst();
     }
 
-    /** The member that these tags name in replicatefrom, unless the tags form a circle: then no WAL would reach any of its members. */
+    /** Returns the node's replicatefrom tag, or empty if the tags form a loop in which no member would get WAL. */
     public Optional<String> replicateFrom(NodeName name, Tags tags) {
         Optional<String> next = tags.replicateFrom();
         for (int steps = 0; steps <= members.size(); steps++) {
@@ -91,12 +85,10 @@ public record ClusterView(
         return tags.replicateFrom();
     }
 
-    /** Empty if the key is missing. */
     public FailsafeMap failsafeMap() {
         return failsafe.map(Versioned::value).orElse(FailsafeMap.EMPTY);
     }
 
-    /** The failsafe key names this node, or is missing or empty. */
     public boolean failsafeAdmits(NodeName name) {
         return failsafeMap().admits(name);
     }
@@ -105,7 +97,7 @@ public record ClusterView(
         return leader.flatMap(l -> member(l.name()));
     }
 
-    /** The primary that this node follows, if it is there and no member in this store: then it may be one in another store. */
+    /** Returns this node's upstream if it is alive but not a member. It may be a primary that uses another DCS. */
     public Optional<Upstream> outsideUpstream(NodeView node) {
         PostgresView pg = node.postgres();
         boolean answered = node.task()
@@ -122,25 +114,24 @@ public record ClusterView(
                 .anyMatch(m -> m.host().equals(upstream.host()) && m.port() == upstream.port());
     }
 
-    /** The cluster's system identifier, once it has one. */
     public Optional<SystemId> systemId() {
         return initialize.map(Versioned::value).filter(SystemId::isValid).map(SystemId::new);
     }
 
-    /** Not one key of a living cluster: a new one, or a store that lost its data. */
+    /** Whether the DCS has no keys of an existing cluster: the cluster is new, or the DCS lost its data. */
     public boolean isBlank() {
         return initialize.isEmpty() && leader.isEmpty() && config.isEmpty() && status.isEmpty() && history.isEmpty();
     }
 
-    /** The timeline after the last switch that is on record. */
+    /** Returns the cluster's current timeline according to the /history key. */
     public Optional<Timeline> timeline() {
         return history.map(h -> h.value().isEmpty()
                 ? new Timeline(1)
                 : new Timeline(h.value().get(h.value().size() - 1).timeline().number() + 1));
     }
 
-    /** The last number that is on record as taken, also by a promotion of which nothing else is known. */
-    public Optional<Timeline> lastTimelineTaken() {
+    /** Returns the highest timeline in /history or reserved in /status, even by an unfinished promotion. */
+    public Optional<Timeline> highestReservedTimeline() {
         return Stream.of(timeline(), status.flatMap(s -> s.value().timeline()))
                 .flatMap(Optional::stream)
                 .max(Comparator.naturalOrder());
@@ -150,17 +141,15 @@ public record ClusterView(
         return status.flatMap(s -> s.value().optime());
     }
 
-    /** The key sync, if it names a leader. */
     public Optional<SyncView> activeSync() {
         return sync.map(Versioned::value).filter(key -> key.leader().isPresent());
     }
 
-    /** The key sync, if elections obey it: synchronous mode is asked for, and active. */
+    /** Returns the /sync key if it restricts elections: synchronous_mode is on, and the key names a leader. */
     public Optional<SyncView> bindingSync(Settings settings) {
         return settings.sync().isOn() ? activeSync() : Optional.empty();
     }
 
-    /** As the config key has it. */
     public SyncSettings.Mode syncMode() {
         return config.map(Versioned::value).map(SyncSettings.Mode::of).orElse(SyncSettings.Mode.OFF);
     }

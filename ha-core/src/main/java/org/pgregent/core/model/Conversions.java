@@ -8,13 +8,13 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** PostgreSQL's ways of writing booleans and numbers, as configuration values come in. */
+/** Parses configuration values that use PostgreSQL's notation for booleans and numbers. */
 public final class Conversions {
 
     private static final Pattern NUMBER = Pattern.compile(
             "\\s*([+-]?(?:0[xX][0-9a-fA-F]+|[0-9]*\\.?[0-9]+(?:[eE][+-]?[0-9]+)?|[0-9]+\\.))\\s*([A-Za-z]*)\\s*");
 
-    /** A number is shorter. The pattern above takes minutes for thousands of digits and blanks, which any client may send. */
+    /** The maximum input length, because the {@link #NUMBER} regex takes minutes on very long input. */
     private static final int LENGTH_MAX = 40;
 
     private static final Map<String, Long> BYTES =
@@ -25,7 +25,6 @@ public final class Conversions {
 
     private Conversions() {}
 
-    /** on/true/yes/1 and off/false/no/0 in any case; anything else is none. */
     public static Optional<Boolean> bool(Object value) {
         return switch (value.toString().toLowerCase(Locale.ROOT)) {
             case "on", "true", "yes", "1" -> Optional.of(true);
@@ -34,17 +33,12 @@ public final class Conversions {
         };
     }
 
-    /** A value as PostgreSQL's parameters and programs take it: YAML and JSON read on and off as booleans. */
+    /** Formats a value for PostgreSQL. YAML parses on and off as booleans, so this converts them back. */
     public static String text(Object value) {
         return value instanceof Boolean flag ? (flag ? "on" : "off") : String.valueOf(value);
     }
 
-    /**
-     * An integer in PostgreSQL's notation, rounded, in units of {@code baseUnit}; a unit without a base unit, or one of
-     * another kind, is none.
-     *
-     * @param baseUnit empty, or such as {@code kB}, {@code 8kB}, {@code ms}
-     */
+    /** Parses a number with an optional unit and rounds it to {@code baseUnit}, such as 8kB, ms or "" for none. */
     public static Optional<Long> integer(Object value, String baseUnit) {
         try {
             return decimal(value, baseUnit)
@@ -54,7 +48,6 @@ public final class Conversions {
         }
     }
 
-    /** The same with its fraction. */
     public static Optional<BigDecimal> decimal(Object value, String baseUnit) {
         String text = value.toString();
         if (text.length() > LENGTH_MAX) {
@@ -68,7 +61,7 @@ public final class Conversions {
         try {
             BigDecimal number = parse(m.group(1));
             if (Math.abs((long) number.scale()) > SCALE_MAX) {
-                // 1e400000000 has few digits, and rounding it would take minutes.
+                // Reject extreme exponents: 1e400000000 is a short string, but rounding it would take minutes.
                 return Optional.empty();
             }
             return unit.isEmpty() ? Optional.of(number) : factor(unit, baseUnit).map(number::multiply);

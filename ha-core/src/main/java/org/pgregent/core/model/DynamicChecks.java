@@ -8,13 +8,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ProgramOptions.Program;
 
-/**
- * What is to be said of a dynamic configuration beside the values {@link Settings} reads: whether it can be used at all, values
- * that make no sense, and what nothing here acts on yet.
- */
 final class DynamicChecks {
 
-    /** If one of these keys has an unusable value, the whole new document is refused, because the wish behind it is unknown. */
+    /** An invalid value for one of these keys rejects the whole configuration, as no safe value can be guessed. */
     private static final List<NumberKey> TIMERS = List.of(NumberKey.TTL, NumberKey.LOOP_WAIT, NumberKey.RETRY_TIMEOUT);
 
     private static final List<FlagKey> BOOLEANS =
@@ -26,14 +22,14 @@ final class DynamicChecks {
             FlagKey.REMOVE_ON_REWIND_FAILURE,
             FlagKey.REMOVE_ON_DIVERGED_TIMELINES);
 
-    /** Nothing reads them from the cluster's configuration yet. */
+    /** Keys of the postgresql section that are not read from the dynamic configuration yet. */
     private static final List<String> POSTGRESQL_UNUSED =
             List.of("parameters_standby_leader", "pg_hba_standby_leader", "pg_ident_standby_leader");
 
     private DynamicChecks() {}
 
-    /** Why the document as a whole cannot be used; the one before it stays in force then. */
-    static Optional<String> refusal(DynamicConfig config) {
+    /** Returns the reason for rejecting the whole configuration, if any. The previous one then stays in effect. */
+    static Optional<String> rejectionReason(DynamicConfig config) {
         for (NumberKey key : TIMERS) {
             Object value = config.document().get(key.name());
             if (value != null && Conversions.integer(value, "").isEmpty()) {
@@ -43,11 +39,12 @@ final class DynamicChecks {
         }
         Object postgresql = config.document().get("postgresql");
         if (postgresql != null && !(postgresql instanceof Map)) {
-            return Optional.of("postgresql is not a mapping: write its keys below it");
+            return Optional.of("postgresql is not a mapping: write its settings as indented 'key: value' lines");
         }
         Object parameters = config.section("postgresql").get("parameters");
         if (parameters != null && !(parameters instanceof Map)) {
-            return Optional.of("postgresql.parameters is not a mapping of names to values: write one parameter a line");
+            return Optional.of(
+                    "postgresql.parameters is not a mapping of names to values: write one 'name: value' per line");
         }
         return Optional.empty();
     }
@@ -61,31 +58,31 @@ final class DynamicChecks {
         if (mode != null
                 && Conversions.bool(mode).isEmpty()
                 && !mode.toString().toLowerCase(Locale.ROOT).equals("quorum")) {
-            warnings.add("synchronous_mode is '" + mode + "', neither on, off nor quorum; it counts as off.");
+            warnings.add("synchronous_mode is '" + mode + "', but must be on, off or quorum; using off.");
         }
         List<String> unsupported = unsupported(config);
         if (!unsupported.isEmpty()) {
             warnings.add(
                     String.join(", ", unsupported)
-                            + " in the cluster's configuration comes with a later version. A primary that runs goes on as it is, but no other"
-                            + " node with this program takes over from it. Remove it from the configuration, or keep an agent of Patroni.");
+                            + " in the dynamic configuration is not supported by this version. A running primary keeps running, but no other"
+                            + " pgregent node can take over from it. Remove the setting, or keep Patroni running on at least one node.");
         }
         warnings.addAll(PermanentSlots.of(config).warnings());
         Object ignored = config.document().get("ignore_slots");
         if (ignored != null && !isListOfMappings(ignored)) {
-            warnings.add("ignore_slots is not a list of mappings; what is none is not used.");
+            warnings.add("ignore_slots must be a list of mappings; entries that are not mappings have no effect.");
         }
         Map<String, Object> postgresql = config.section("postgresql");
         for (Program program : List.of(Program.BASEBACKUP, Program.REWIND)) {
-            ProgramOptions.of(program, postgresql).refused().forEach(why -> warnings.add(why + "; it is not used."));
+            ProgramOptions.of(program, postgresql).refused().forEach(why -> warnings.add(why + "; it is ignored."));
         }
         List<String> unused = POSTGRESQL_UNUSED.stream()
                 .filter(key -> postgresql.get(key) != null)
                 .map(key -> "postgresql." + key)
                 .toList();
         if (!unused.isEmpty()) {
-            warnings.add("the cluster's configuration has " + String.join(", ", unused)
-                    + ", which nothing reads from there yet; it is not used.");
+            warnings.add("the dynamic configuration sets " + String.join(", ", unused)
+                    + ", which this version does not support; it is ignored.");
         }
         return warnings;
     }
@@ -98,7 +95,7 @@ final class DynamicChecks {
         for (FlagKey key : keys) {
             Object value = section.get(key.name());
             if (value != null && Conversions.bool(value).isEmpty()) {
-                warnings.add(key.path() + " is '" + value + "', neither true nor false; it is not used.");
+                warnings.add(key.path() + " is '" + value + "', but must be true or false; it is ignored.");
             }
         }
     }
@@ -110,7 +107,7 @@ final class DynamicChecks {
                 .anyMatch(value -> value != null && !value.toString().isEmpty());
     }
 
-    /** Keys whose meaning cannot be honoured yet and must not be passed over. */
+    /** Returns the configured features that this version does not support and that are unsafe to ignore. */
     static List<String> unsupported(DynamicConfig config) {
         List<String> found = new ArrayList<>();
         if (isStandbyCluster(config)) {

@@ -4,19 +4,17 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** The cluster's configuration as the store holds it: a JSON object, kept whole and in order. */
+/** The dynamic configuration from the /config key: the complete JSON object, with its key order preserved. */
 public record DynamicConfig(Map<String, Object> document) {
 
     public DynamicConfig {
         document = Collections.unmodifiableMap(new LinkedHashMap<>(document));
     }
 
-    /** The object under the key, or an empty one. */
     public Map<String, Object> section(String key) {
         return document.get(key) instanceof Map<?, ?> map ? strings(map) : Map.of();
     }
 
-    /** With this node's own values in its section {@code postgresql}, which win there. */
     public DynamicConfig withLocal(Map<String, Object> postgresql) {
         if (postgresql.isEmpty()) {
             return this;

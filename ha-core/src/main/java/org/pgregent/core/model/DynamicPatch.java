@@ -6,15 +6,13 @@ import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
-/** How a change is laid over the cluster's configuration. Pure; what is given stays as it was. */
 public final class DynamicPatch {
 
     private DynamicPatch() {}
 
     /**
-     * The document with the change: mappings are merged, null removes, everything else is replaced, lists as a whole. A value that
-     * only is written differently, such as {@code "1"} for {@code 1}, stays as it is, so that a change that is none can be told by
-     * {@code equals}.
+     * Returns a patched copy. Mappings are merged, null removes a key, and other values are replaced. A mere change of
+     * notation, such as {@code "1"} for {@code 1}, is ignored, so that {@code equals} detects a patch without effect.
      */
     public static DynamicConfig applied(DynamicConfig config, Map<String, ? extends @Nullable Object> change) {
         return new DynamicConfig(merged(config.document(), change));
@@ -45,7 +43,7 @@ public final class DynamicPatch {
                         && old.toString().equals(value.toString());
     }
 
-    /** A boolean and a word are not the same, nor are the items of lists that look alike. */
+    /** Whether the value may be compared as a string. Booleans, lists and maps may not: true is not "true". */
     private static boolean isPlain(Object value) {
         return !(value instanceof Boolean || value instanceof List || value instanceof Map);
     }

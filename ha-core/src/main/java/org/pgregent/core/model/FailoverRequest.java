@@ -6,15 +6,11 @@ import java.time.Instant;
 import java.util.Optional;
 
 /**
- * What a person asked for with the failover key. Names are texts as they were written: nothing says that such a node exists.
- *
- * @param leader the leader that is to hand over; given, this is a switchover, else a manual failover
- * @param candidate who is to lead next; absent: any fit member
- * @param scheduledAt when, as it was written; absent: now
+ * A request in the /failover key: a switchover if it names the leader, otherwise a manual failover. Without a
+ * candidate, any eligible member may take over. The node names are not validated and may not exist.
  */
 public record FailoverRequest(Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt) {
 
-    /** What stands in the key when nothing is asked for. */
     public static final FailoverRequest NONE =
             new FailoverRequest(Optional.empty(), Optional.empty(), Optional.empty());
 
@@ -24,7 +20,6 @@ public record FailoverRequest(Optional<String> leader, Optional<String> candidat
         requireNonNull(scheduledAt, "scheduledAt");
     }
 
-    /** A time alone asks for nothing. */
     public boolean isEmpty() {
         return leader.isEmpty() && candidate.isEmpty();
     }
@@ -33,12 +28,10 @@ public record FailoverRequest(Optional<String> leader, Optional<String> candidat
         return leader.isPresent();
     }
 
-    /** What the operator's log calls it. */
-    public String words() {
+    public String description() {
         return isSwitchover() ? "switchover" : "manual failover";
     }
 
-    /** The same as a verb that follows "to". */
     public String verb() {
         return isSwitchover() ? "switchover" : "failover";
     }
@@ -51,12 +44,11 @@ public record FailoverRequest(Optional<String> leader, Optional<String> candidat
         return leader.equals(Optional.of(node.value()));
     }
 
-    /** When it is due; empty if it is not scheduled, or if the time cannot be read. */
     public Optional<Instant> dueAt() {
         return scheduledAt.flatMap(text -> ScheduledTime.parse(text).flatMap(ScheduledTime::instant));
     }
 
-    /** The same for at once: written by the leader when the time has come, so that all others know it, whatever their clocks say. */
+    /** Removes scheduled_at. The leader does so when the request is due, so other nodes' clocks do not matter. */
     public FailoverRequest withoutSchedule() {
         return new FailoverRequest(leader, candidate, Optional.empty());
     }

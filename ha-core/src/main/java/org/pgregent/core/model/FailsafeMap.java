@@ -5,11 +5,7 @@ import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/**
- * The key {@code failsafe}: the members that a primary asks when it cannot reach the store. Only they may become the next leader.
- *
- * @param apiUrls by member name; empty if the key holds no JSON object
- */
+/** The /failsafe key: the members that a primary contacts in a DCS outage. Only they may become the next leader. */
 public record FailsafeMap(SortedMap<String, String> apiUrls) {
 
     public static final FailsafeMap EMPTY = new FailsafeMap(new TreeMap<>());
@@ -28,12 +24,10 @@ public record FailsafeMap(SortedMap<String, String> apiUrls) {
         return apiUrls.containsKey(name.value());
     }
 
-    /** An empty map keeps no node from leading. */
     public boolean admits(NodeName name) {
         return apiUrls.isEmpty() || names(name);
     }
 
-    /** The members of both maps; the addresses in {@code newer} win. */
     public FailsafeMap plus(FailsafeMap newer) {
         SortedMap<String, String> urls = new TreeMap<>(apiUrls);
         urls.putAll(newer.apiUrls);

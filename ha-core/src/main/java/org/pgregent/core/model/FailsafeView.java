@@ -5,12 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/**
- * What came of {@code POST /failsafe}, sent and received.
- *
- * @param round the last round that this node began as primary, once it has ended
- * @param acceptances those that bind this node now, one for each primary that asked
- */
+/** The result of this node's last POST /failsafe requests, and its own promises to primaries not to promote. */
 public record FailsafeView(Optional<Round> round, List<Acceptance> acceptances) {
 
     public static final FailsafeView NONE = new FailsafeView(Optional.empty(), List.of());
@@ -20,18 +15,11 @@ public record FailsafeView(Optional<Round> round, List<Acceptance> acceptances) 
     }
 
     /**
-     * One request to every other member in the failsafe key.
-     *
-     * @param beganNanos before the first request was sent
-     * @param accepted for each member that accepted, for how long it is bound
+     * The result of sending {@code POST /failsafe} to all other members. {@code beganNanos} precedes the first request,
+     * and {@code accepted} says how long each accepting member promises not to promote.
      */
     public record Round(long beganNanos, Map<String, Duration> accepted) {}
 
-    /**
-     * This node answered "Accepted", and does not become primary before {@code untilNanos}.
-     *
-     * @param atNanos when it last answered so
-     * @param slots the positions of that primary's replication slots
-     */
+    /** This node's promise to a primary, made by answering "Accepted", not to promote before {@code untilNanos}. */
     public record Acceptance(NodeName primary, long atNanos, long untilNanos, Map<String, Lsn> slots) {}
 }

@@ -3,7 +3,7 @@ package org.pgregent.core.model;
 import java.util.Map;
 import java.util.Optional;
 
-/** A boolean that the core reads, of the cluster's configuration or of the tags. The launcher's schema is made from these. */
+/** A boolean key of the dynamic configuration or the tags. The launcher's schema is built from these constants. */
 public record FlagKey(String path, boolean fallback) {
 
     public static final FlagKey PAUSE = new FlagKey("pause", false);
@@ -22,12 +22,10 @@ public record FlagKey(String path, boolean fallback) {
     public static final FlagKey NOSYNC = new FlagKey("tags.nosync", false);
     public static final FlagKey NOSTREAM = new FlagKey("tags.nostream", false);
 
-    /** The last part of the path. */
     public String name() {
         return path.substring(path.indexOf('.') + 1);
     }
 
-    /** Empty if the key's section has no boolean under this name. */
     Optional<Boolean> givenIn(Map<String, Object> section) {
         return Optional.ofNullable(section.get(name())).flatMap(Conversions::bool);
     }

@@ -6,11 +6,10 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * What this node knows of its guard, the small process that kills PostgreSQL when the lease runs out unattended.
+ * The state of the guard, the separate process that kills PostgreSQL if the agent fails to stop it in time.
  *
- * @param alive it answers
- * @param deadlineNanos the last deadline (D) it has acknowledged, on this node's monotonic clock; empty when disarmed
- * @param watchdogFailed the hardware watchdog is required and cannot be used
+ * @param deadlineNanos the last deadline that the guard acknowledged, on the monotonic clock; empty when disarmed
+ * @param watchdogFailed whether the hardware watchdog is required but cannot be used
  */
 public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean watchdogFailed) {
 
@@ -36,18 +35,20 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean wat
         return isArmed() && deadlineNanos.get() - margin.toNanos() - monotonicNanos <= 0;
     }
 
-    /** It would let PostgreSQL write on after this right has ended. */
     public boolean outlives(WriteRight right) {
         return isArmed() && right.exists() && deadlineNanos.get() - right.untilNanos() > 0;
     }
 
-    /** It would kill PostgreSQL before this right ends, or knows no deadline at all. */
+    /** Whether the guard has no deadline, or would kill PostgreSQL before the given permission to write expires. */
     public boolean endsBefore(WriteRight right) {
         return right.exists()
                 && deadlineNanos.map(own -> own - right.untilNanos() < 0).orElse(true);
     }
 
-    /** Alive and armed with a deadline not after the end of this right, and the stop margin before it has not begun. */
+    /**
+     * Whether the guard is armed with a deadline that is no later than the expiry of {@code right}, and that is more
+     * than the stop margin away, so that the agent can still stop PostgreSQL itself.
+     */
     public boolean covers(WriteRight right, long monotonicNanos) {
         return isArmed()
                 && right.exists()
@@ -55,7 +56,7 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean wat
                 && !isNear(right.times().stopMargin(), monotonicNanos);
     }
 
-    /** A former process of this agent set this deadline when it led. */
+    /** Returns a permission to write until the guard's deadline, which the previous agent set as leader. */
     public WriteRight writeRight(SafeTimes times) {
         return isArmed() ? new WriteRight(WriteRight.Source.ADOPTED, deadlineNanos.get(), times) : WriteRight.NONE;
     }

@@ -2,6 +2,6 @@ package org.pgregent.core.model;
 
 import java.util.Optional;
 
-/** A line of the cluster's history: the timeline that ended, where, why, when, and who led next. */
+/** An entry of the /history key: the old timeline, the LSN, reason and time of the switch, and the new leader. */
 public record HistoryEntry(
         Timeline timeline, Lsn switchPoint, String reason, Optional<String> timestamp, Optional<String> newLeader) {}

@@ -5,18 +5,12 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/**
- * Where a member's URL points. {@link URI#getHost} knows no names such as {@code pg_1}, {@code db-1.1} and {@code server-}, which
- * containers and machines have all the same.
- *
- * @param host an IPv6 address without its brackets
- */
+/** The host (IPv6 without brackets) and port of a URL. {@link URI#getHost} would reject names like {@code pg_1}. */
 public record HostAndPort(String host, int port) {
 
     private static final Pattern AUTHORITY =
             Pattern.compile("(?:.*@)?+(?:\\[([^\\[\\]]+)]|([^:\\[\\]]+))(?::(\\d{0,5}))?");
 
-    /** Empty if it names no host. */
     public static Optional<HostAndPort> of(URI url, int defaultPort) {
         Matcher parts = AUTHORITY.matcher(url.getRawAuthority() == null ? "" : url.getRawAuthority());
         if (!parts.matches()) {
@@ -28,7 +22,6 @@ public record HostAndPort(String host, int port) {
                 port == null || port.isEmpty() ? defaultPort : Integer.parseInt(port)));
     }
 
-    /** As it stands in a URL. */
     @Override
     public String toString() {
         return (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;

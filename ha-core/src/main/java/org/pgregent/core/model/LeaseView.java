@@ -5,21 +5,18 @@ import static java.util.Objects.requireNonNull;
 import java.util.Optional;
 
 /**
- * What this node knows of its lease in the store.
+ * The state of this node's lease in the DCS.
  *
- * @param id the lease, if one was granted and is not known to be gone
- * @param times what the safe inequality makes of it
- * @param renewedNanos when the request of the last confirmed renewal was about to be sent (t0)
- * @param lost the store said, since the last decision, that this node's lease is gone
- * @param trouble why the last attempt to grant or renew failed, if it did
- * @param outdated the lease was requested with another ttl than the one configured now
+ * @param renewedNanos the time just before the last successful renewal request was sent
+ * @param lost whether the DCS has reported since the last HA cycle that the lease no longer exists
+ * @param outdated whether the lease was requested with a different ttl than the one configured now
  */
 public record LeaseView(
         Optional<String> id,
         Optional<SafeTimes> times,
         Optional<Long> renewedNanos,
         boolean lost,
-        Optional<String> trouble,
+        Optional<String> error,
         boolean outdated) {
 
     public static final LeaseView NONE =
@@ -29,7 +26,7 @@ public record LeaseView(
         requireNonNull(id, "id");
         requireNonNull(times, "times");
         requireNonNull(renewedNanos, "renewedNanos");
-        requireNonNull(trouble, "trouble");
+        requireNonNull(error, "error");
     }
 
     public LeaseView(
@@ -37,15 +34,15 @@ public record LeaseView(
             Optional<SafeTimes> times,
             Optional<Long> renewedNanos,
             boolean lost,
-            Optional<String> trouble) {
-        this(id, times, renewedNanos, lost, trouble, false);
+            Optional<String> error) {
+        this(id, times, renewedNanos, lost, error, false);
     }
 
     public boolean isHeld() {
         return id.isPresent() && renewedNanos.isPresent() && times.isPresent();
     }
 
-    /** While the leader key hangs on this lease, no other node can have it. */
+    /** Returns the permission to write until this lease expires and another node can take the leader key. */
     public WriteRight writeRight() {
         return isHeld()
                 ? new WriteRight(

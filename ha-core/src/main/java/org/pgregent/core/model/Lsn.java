@@ -7,7 +7,6 @@ public record Lsn(long bytes) implements Comparable<Lsn> {
 
     public static final Lsn ZERO = new Lsn(0);
 
-    /** Reads PostgreSQL's form {@code X/Y}. */
     public static Lsn parse(String text) {
         int slash = text.indexOf('/');
         if (slash < 1) {
@@ -29,7 +28,6 @@ public record Lsn(long bytes) implements Comparable<Lsn> {
         return a.compareTo(b) >= 0 ? a : b;
     }
 
-    /** How many bytes this position lies behind the other one; zero if it does not. */
     public long behind(Lsn other) {
         return Math.max(0, other.bytes - bytes);
     }

@@ -8,19 +8,13 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 
-/**
- * What a member published about itself.
- *
- * @param fields the published object, in order and with the fields we do not know
- * @param leaseId the lease its key hangs on
- * @param version of its key
- */
+/** The content of a member key. {@code fields} keeps the original order and includes unknown fields. */
 public record MemberView(NodeName name, Map<String, Object> fields, Optional<String> leaseId, String version) {
 
-    /** The role of a replica that has the leader key, or was asked to promote: it may become primary at any moment. */
+    /** The role of a standby that holds the leader key or is being promoted. It may become primary at any time. */
     public static final String PROMOTED = "promoted";
 
-    /** Our own field: where the primary is that a member follows and this store does not know. */
+    /** A pgregent-specific field: the address of the member's upstream, if that is not a member in this DCS. */
     public static final String OUTSIDE = "regent_follows";
 
     public MemberView {
@@ -50,8 +44,8 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return state().equals("running");
     }
 
-    /** {@code master} is what versions before 4 call it. */
-    public boolean saysPrimary() {
+    /** Whether the member publishes the primary role, which Patroni before version 4 calls {@code master}. */
+    public boolean reportsPrimary() {
         return role().equals("primary") || role().equals("master");
     }
 
@@ -59,22 +53,20 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return role().equals(PROMOTED);
     }
 
-    /** Its PostgreSQL follows a primary that is there and is no member in this store. */
+    /** Whether the member replicates from a live server that is not a member in this DCS. */
     public boolean followsOutside() {
         return fields.containsKey(OUTSIDE);
     }
 
-    /** And not of Patroni, whose agents honour modes that ours do not yet. */
-    public boolean isOfThisProgram() {
+    /** Whether the member runs pgregent rather than Patroni, which supports some modes that pgregent does not yet. */
+    public boolean runsPgregent() {
         return fields.containsKey("regent_version");
     }
 
-    /** By its own account its PostgreSQL does not run. */
-    public boolean saysDown() {
+    public boolean reportsDown() {
         return isDown(state());
     }
 
-    /** Whether a state, as Patroni words it, says that no PostgreSQL runs. */
     public static boolean isDown(String state) {
         return state.equals("stopped") || state.equals("crashed") || state.equals("start failed");
     }
@@ -83,7 +75,6 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return !role().equals("uninitialized");
     }
 
-    /** This member is making a new cluster. */
     public boolean isInitializing() {
         return state().equals("initializing new cluster")
                 || state().equals("running custom bootstrap script")
@@ -110,7 +101,6 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return text("replication_state");
     }
 
-    /** Published as false between a promotion and the first checkpoint after it. */
     public boolean checkpointedAfterPromotion() {
         return !Boolean.FALSE.equals(fields.get("checkpoint_after_promote"));
     }
@@ -124,11 +114,10 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return new Tags(tags);
     }
 
-    /** Where to stream from it, if it says so understandably. */
     public Optional<Upstream> asUpstream() {
         return connUrl().flatMap(url -> {
             try {
-                // Patroni writes a database's name as it is.
+                // Patroni does not URL-encode the database name, so it may contain spaces.
                 URI uri = URI.create(url.replace(" ", "%20"));
                 String path = uri.getPath() == null ? "" : uri.getPath();
                 String database = path.length() > 1 ? path.substring(1) : "postgres";

@@ -5,11 +5,11 @@ import static java.util.Objects.requireNonNull;
 import java.util.Optional;
 
 /**
- * Which cluster this node led or followed last, by a note that outlives its agent.
+ * The cluster that this node last belonged to, according to a file that survives agent restarts.
  *
- * @param here the system identifier, if that was under the present scope and namespace
- * @param elsewhere the same, if it was under others: then these may have been mistyped
- * @param copied the note was written on another machine: this may be a copy of a member that still runs
+ * @param here the cluster's system identifier, if it was recorded under the current scope and namespace
+ * @param elsewhere the system identifier, if it was recorded under another scope or namespace, which suggests a typo
+ * @param copied whether the file was written on another machine, so this node may be a copy of a member that still runs
  */
 public record Membership(Optional<SystemId> here, Optional<SystemId> elsewhere, boolean copied) {
 

@@ -1,15 +1,14 @@
 package org.pgregent.core.model;
 
-/** The unique name of a node in its cluster. */
 public record NodeName(String value) implements Comparable<NodeName> {
 
     public NodeName {
         if (value.isEmpty() || value.indexOf('/') >= 0) {
-            throw new IllegalArgumentException("a node name must be non-empty and free of '/', is '" + value + "'");
+            throw new IllegalArgumentException("a node name must not be empty or contain '/', but is '" + value + "'");
         }
     }
 
-    /** The replication slot that another node keeps for this one: PostgreSQL allows a-z, 0-9 and _ in 63 characters. */
+    /** Returns this node's replication slot name. PostgreSQL allows up to 63 of the characters a-z, 0-9 and _. */
     public String slotName() {
         StringBuilder slot = new StringBuilder();
         for (char c : value.toLowerCase(java.util.Locale.ROOT).toCharArray()) {

@@ -6,16 +6,13 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What this node is.
+ * The observed state of this node.
  *
- * @param task the long work under way, or how the last one ended
- * @param promotionAsked PostgreSQL was asked to promote and has neither done so nor been stopped since: it may at any moment,
- *     whatever became of the task that asked
- * @param claim the version of the initialize key that this agent created to make the cluster
- * @param bootstrap how this node would make a new cluster
- * @param shutdownRequested the agent was asked to end
- * @param orders what people ask of this node and have no answer to yet, oldest first
- * @param membership the cluster that this node belonged to before
+ * @param task the running background task, or the outcome of the last one
+ * @param promotionRequested PostgreSQL was signalled to promote and has neither done so nor been stopped since. It may
+ *     become primary at any moment, even if the promote task failed or was cancelled
+ * @param claim the version of the /initialize key that this agent created to bootstrap the cluster
+ * @param requests the unanswered operator requests to this node, oldest first
  */
 public record NodeView(
         NodeName name,
@@ -26,19 +23,18 @@ public record NodeView(
         GuardView guard,
         Optional<TaskView> task,
         PeerAnswers peers,
-        boolean promotionAsked,
+        boolean promotionRequested,
         Optional<String> claim,
         boolean shutdownRequested,
-        List<NodeOrder.Placed> orders,
+        List<NodeRequest.Submitted> requests,
         Membership membership,
         FailsafeView failsafe) {
 
-    /** What the section {@code bootstrap} of its configuration asks for. */
     public enum Bootstrap {
-        /** There is no such section: it makes none. */
+        /** The configuration has no bootstrap section, so this node never creates a cluster. */
         NONE,
         INITDB,
-        /** A command of the user's, which may restore a backup. */
+        /** A custom bootstrap command, which may restore a backup. */
         COMMAND
     }
 
@@ -53,10 +49,9 @@ public record NodeView(
         requireNonNull(peers, "peers");
         requireNonNull(claim, "claim");
         requireNonNull(membership, "membership");
-        orders = List.copyOf(orders);
+        requests = List.copyOf(requests);
     }
 
-    /** A node that has neither sent nor accepted a request of failsafe mode. */
     public NodeView(
             NodeName name,
             Tags tags,
@@ -66,10 +61,10 @@ public record NodeView(
             GuardView guard,
             Optional<TaskView> task,
             PeerAnswers peers,
-            boolean promotionAsked,
+            boolean promotionRequested,
             Optional<String> claim,
             boolean shutdownRequested,
-            List<NodeOrder.Placed> orders,
+            List<NodeRequest.Submitted> requests,
             Membership membership) {
         this(
                 name,
@@ -80,10 +75,10 @@ public record NodeView(
                 guard,
                 task,
                 peers,
-                promotionAsked,
+                promotionRequested,
                 claim,
                 shutdownRequested,
-                orders,
+                requests,
                 membership,
                 FailsafeView.NONE);
     }
@@ -98,10 +93,10 @@ public record NodeView(
                 guard,
                 task,
                 peers,
-                promotionAsked,
+                promotionRequested,
                 claim,
                 shutdownRequested,
-                orders,
+                requests,
                 membership,
                 failsafe);
     }
@@ -114,13 +109,13 @@ public record NodeView(
         return runningTask().map(t -> t.kind() == kind).orElse(false);
     }
 
-    /** PostgreSQL takes writes, or may begin to any moment. */
+    /** Whether PostgreSQL accepts writes or may start to accept them at any moment. */
     public boolean mayBeWritable() {
-        if (runningTask().map(t -> t.kind().letsNobodyIn()).orElse(false) && !postgres.isPrimary()) {
+        if (runningTask().map(t -> t.kind().acceptsNoClients()).orElse(false) && !postgres.isPrimary()) {
             return false;
         }
         return postgres.mayBeWritable()
-                || (promotionAsked && !postgres.isStopped())
+                || (promotionRequested && !postgres.isStopped())
                 || runningTask().map(t -> t.kind().makesWritable()).orElse(false);
     }
 }

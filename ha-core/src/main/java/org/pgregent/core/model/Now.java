@@ -4,11 +4,8 @@ import java.time.Duration;
 import java.time.Instant;
 
 /**
- * The moment of a decision.
- *
- * @param monotonicNanos for leases and timeouts: never jumps, comparable with the other nanos of this node only
- * @param wall for schedules and what people read
- * @param seed the chance of this decision
+ * The time of a decision and the seed for its random choices. Leases and timeouts use {@code monotonicNanos}, which
+ * never jumps and is only comparable within this node. Schedules use the wall clock.
  */
 public record Now(long monotonicNanos, Instant wall, long seed) {
 
@@ -20,7 +17,6 @@ public record Now(long monotonicNanos, Instant wall, long seed) {
         return Duration.ofNanos(monotonicNanos - nanos);
     }
 
-    /** Negative when {@code nanos} has passed. */
     public Duration until(long nanos) {
         return Duration.ofNanos(nanos - monotonicNanos);
     }

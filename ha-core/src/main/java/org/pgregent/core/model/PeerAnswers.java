@@ -6,43 +6,37 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 
-/**
- * What the other members said of themselves when last asked.
- *
- * @param askedNanos when the asking began, on the monotonic clock; empty if never
- * @param pending an asking is under way
- * @param maxAge for how long the answers are valid, counted from {@code askedNanos}
- */
-public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerAnswer> answers, Duration maxAge) {
+/** The other members' responses to the last status query, valid for {@code maxAge} after the query began. */
+public record PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<PeerAnswer> answers, Duration maxAge) {
 
-    /** The usual {@code maxAge}. It is longer only by the time that a slow member needed. */
+    /** The default {@code maxAge}. It is longer only for a query that had to wait for a slow member. */
     public static final Duration MAX_AGE = Duration.ofSeconds(2);
 
     public static final PeerAnswers NONE = new PeerAnswers(Optional.empty(), false, List.of());
 
     public PeerAnswers {
-        requireNonNull(askedNanos, "askedNanos");
+        requireNonNull(queriedNanos, "queriedNanos");
         answers = List.copyOf(answers);
     }
 
-    public PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerAnswer> answers) {
-        this(askedNanos, pending, answers, MAX_AGE);
+    public PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<PeerAnswer> answers) {
+        this(queriedNanos, pending, answers, MAX_AGE);
     }
 
-    /** Asked after the given moment and not older than {@code maxAge}. */
-    public boolean countFor(long askedAfterNanos, Now now) {
+    public boolean areFresh(long askedAfterNanos, Now now) {
         return !pending
-                && askedNanos.isPresent()
-                && askedNanos.get() - askedAfterNanos >= 0
-                && now.since(askedNanos.get()).compareTo(maxAge) <= 0;
+                && queriedNanos.isPresent()
+                && queriedNanos.get() - askedAfterNanos >= 0
+                && now.since(queriedNanos.get()).compareTo(maxAge) <= 0;
     }
 
     /**
-     * The answers to a query that began after the given moment, of any age up to {@code most}. For a leader whose PostgreSQL hangs: each of
-     * its HA cycles waits for that server, so the answers are always seconds old. The members check again before one of them leads.
+     * Returns the members' responses if the query began after the given time and is not older than {@code most}. A
+     * leader whose PostgreSQL hangs passes a limit above {@code maxAge}, because each of its HA cycles blocks for
+     * seconds. Older responses are safe here, because the members query each other again before one becomes leader.
      */
     public List<PeerAnswer> since(long askedAfterNanos, Now now, Duration most) {
-        boolean recent = askedNanos
+        boolean recent = queriedNanos
                 .filter(asked ->
                         asked - askedAfterNanos >= 0 && now.since(asked).compareTo(most) <= 0)
                 .isPresent();
@@ -50,13 +44,11 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
     }
 
     /**
-     * One member's answer.
+     * One member's response to a status query.
      *
-     * @param reachable false: nothing is known of its PostgreSQL, but for {@code down}
-     * @param writable it is a primary, not in recovery
-     * @param position the most it has received or replayed
-     * @param down its agent says that its PostgreSQL does not run
-     * @param abstains it may have confirmed commits beyond its position, so it gives no vote
+     * @param reachable if false, nothing is known about the member's PostgreSQL except {@code down}
+     * @param down whether the member's agent reports that PostgreSQL is not running
+     * @param abstains the member may have confirmed commits beyond its reported LSN, so it has no vote in elections
      */
     public record PeerAnswer(
             NodeName name,
@@ -74,7 +66,6 @@ public record PeerAnswers(Optional<Long> askedNanos, boolean pending, List<PeerA
                     name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, false, false);
         }
 
-        /** Its agent answers, and says that no PostgreSQL runs there. */
         public static PeerAnswer down(NodeName name) {
             return new PeerAnswer(
                     name, false, false, Optional.empty(), Optional.empty(), Tags.NONE, false, true, false);

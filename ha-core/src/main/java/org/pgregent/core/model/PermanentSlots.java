@@ -13,19 +13,17 @@ import java.util.regex.Pattern;
 import org.pgregent.core.model.PostgresView.Slot;
 
 /**
- * The replication slots that {@code slots} in the cluster's configuration names.
+ * The permanent replication slots, as defined by {@code slots} in the dynamic configuration.
  *
- * @param physical slots that each node creates, if it may lead, and that replicas move with the leader
- * @param untouched names of the other ones; such a slot is neither created nor moved nor dropped
- * @param unsupported those of them that a later version will keep, such as {@code slots.events (logical)}
- * @param warnings one sentence for each entry with a mistake
+ * @param physical the slots that every node eligible as leader creates, and that standbys advance to the leader's LSN
+ * @param untouched the names of all other configured slots, which are never created, advanced or dropped
  */
 public record PermanentSlots(
         SortedSet<String> physical, SortedSet<String> untouched, List<String> unsupported, List<String> warnings) {
 
     private static final Pattern NAME = Pattern.compile("[a-z0-9_]{1,63}");
 
-    /** The oldest name of the key wins. */
+    /** The accepted names of the configuration key, oldest first. If several are set, the first one is used. */
     private static final List<String> KEYS = List.of("permanent_replication_slots", "permanent_slots", "slots");
 
     public PermanentSlots {
@@ -45,7 +43,6 @@ public record PermanentSlots(
         return new Reader("slots").done();
     }
 
-    /** Whether this slot is one of them, and so must not be dropped. */
     public boolean include(Slot slot) {
         return untouched.contains(slot.name()) || slot.physical() && physical.contains(slot.name());
     }
@@ -103,7 +100,7 @@ public record PermanentSlots(
             }
         }
 
-        /** Empty, which is a mistake, if only one of the two properties of a logical slot is there. */
+        /** Infers a slot's type. Returns "", which is invalid, if only one of database and plugin is set. */
         private static String typeWithout(Map<?, ?> given) {
             boolean database = given.get("database") != null;
             boolean plugin = given.get("plugin") != null;

@@ -8,13 +8,11 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What the cluster wants of PostgreSQL's configuration, from the dynamic configuration; the node's own file is merged over it
- * by the adapter that writes the files.
+ * The PostgreSQL settings from the dynamic configuration. The node's local configuration overrides them later.
  *
  * @param parameters GUCs by lower-case name
- * @param dynamic the whole {@code postgresql} section of the dynamic configuration, for what is not a parameter
- * @param hba lines of pg_hba.conf, empty if the configuration does not give any
- * @param synchronous present if the agent manages {@code synchronous_standby_names}; a value of the user is left out then
+ * @param dynamic the other keys of the {@code postgresql} section of the dynamic configuration
+ * @param synchronous present if the agent manages synchronous_standby_names; a user-supplied value is then ignored
  */
 public record PostgresSettings(
         SortedMap<String, String> parameters,
@@ -23,10 +21,11 @@ public record PostgresSettings(
         Optional<Synchronous> synchronous) {
 
     /**
-     * @param names for a primary whose file has none; a standby gets none
-     * @param replace the names replace those in the file, also on a standby, which is about to be promoted then
-     * @param strict a server that is to become primary refuses new sessions until it is told to admit them
-     * @param key the /sync key, whose members vote in an election
+     * How the agent writes synchronous_standby_names to the configuration file.
+     *
+     * @param names the value for a primary whose configuration file has none; a standby gets an empty value
+     * @param replace whether to overwrite the value in the file, even on a standby (which is about to be promoted)
+     * @param strict whether a server that becomes primary refuses new sessions until the agent admits them
      */
     public record Synchronous(StandbyNames names, boolean replace, boolean strict, Optional<SyncView> key) {
 
@@ -34,7 +33,7 @@ public record PostgresSettings(
             this(names, replace, strict, Optional.empty());
         }
 
-        /** The names to write to a file that has these. */
+        /** Returns the synchronous_standby_names to write, given the current value in the configuration file. */
         public StandbyNames after(StandbyNames inFile, boolean standby) {
             if (replace) {
                 return names;
@@ -63,7 +62,7 @@ public record PostgresSettings(
         return synchronous.filter(Synchronous::strict).isPresent();
     }
 
-    /** Whether other nodes may need the vote of this node to be elected. */
+    /** Whether the node is in the /sync key, so that other nodes may need its vote in a leader election. */
     public boolean votes(NodeName node) {
         return synchronous
                 .flatMap(Synchronous::key)
@@ -75,17 +74,15 @@ public record PostgresSettings(
         return synchronous.filter(Synchronous::replace).isPresent();
     }
 
-    /** A command of the users', if one stands under this key. */
     public Optional<String> command(String key) {
         return Optional.ofNullable(dynamic.get(key)).map(String::valueOf).filter(command -> !command.isBlank());
     }
 
-    /** What is added to the command line of one of PostgreSQL's programs. */
     public List<String> options(ProgramOptions.Program program) {
         return ProgramOptions.of(program, dynamic).accepted();
     }
 
-    /** The same text for the same settings, whatever the names of the synchronous standbys are. */
+    /** Returns a hash for detecting configuration changes. It does not depend on which standbys are synchronous. */
     public String fingerprint() {
         return Integer.toHexString((parameters + "|" + new TreeMap<>(dynamic) + "|" + hba).hashCode())
                 + (synchronous.isPresent() ? "s" : "");

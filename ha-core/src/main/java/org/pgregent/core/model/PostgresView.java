@@ -9,27 +9,14 @@ import java.util.Optional;
 import java.util.OptionalInt;
 
 /**
- * What was seen of this node's PostgreSQL in one look. What could not be seen is empty, never guessed.
+ * One observation of this node's PostgreSQL. Values that could not be determined are empty, never guessed.
  *
- * @param dataDir what the data folder is good for
- * @param process whether a postmaster of that folder lives, and whether it lets us in
- * @param probe how the agent's status query ended
- * @param role from {@code pg_is_in_recovery()}; empty when SQL did not answer
- * @param standbySignal whether the folder asks to be started as a standby
- * @param postmasterId pid and start time of the postmaster in one opaque text, to tell one from the next
- * @param wal positions, when running and SQL answered
- * @param control what pg_control says (read from the file, so there when stopped too)
- * @param upstream whom primary_conninfo names now
+ * @param role the role according to {@code pg_is_in_recovery()}; empty if the query failed
+ * @param postmasterId an opaque string of the postmaster's PID and start time, used to detect restarts
+ * @param upstream the server that primary_conninfo points to
  * @param replicationState {@code streaming}, {@code in archive recovery}, or empty
- * @param replicas rows of pg_stat_replication
- * @param slots rows of pg_replication_slots
- * @param history the lines of the current timeline's history file, of a primary and of a replica that does not stream
- * @param pendingRestart parameters that wait for a restart: name to old and new value
- * @param configuration fingerprint of the settings last applied, empty if none were since this agent started
- * @param postmasterStart when the postmaster started, as PostgreSQL tells it
- * @param serverVersion such as 150018
- * @param sync the state of synchronous replication
- * @param trouble one sentence on what could not be seen and why
+ * @param history the current timeline's history file; read on a primary and on a standby that is not streaming
+ * @param configuration the fingerprint of the settings that this agent last applied, if any
  */
 public record PostgresView(
         DataDir dataDir,
@@ -50,60 +37,51 @@ public record PostgresView(
         Optional<Instant> postmasterStart,
         OptionalInt serverVersion,
         SyncState sync,
-        Optional<String> trouble) {
+        Optional<String> error) {
 
-    /** What the data folder is good for. */
     public enum DataDir {
-        /** Not there, or nothing in it: a cluster may be made or cloned here. */
+        /** The directory is missing or empty, so a cluster may be bootstrapped or cloned into it. */
         EMPTY,
-        /** This agent began to fill it when it was empty and did not finish: it may go on, or begin anew. */
+        /** This agent started to populate the empty directory but did not finish. It may resume or start over. */
         UNFINISHED,
         /**
-         * Copying into it was interrupted, and there is a pg_control, perhaps of a backup that a person restored since: it may be
-         * replaced by another copy of the cluster, but never by a new one.
+         * A clone was interrupted, but pg_control exists, perhaps from a backup that an operator has restored since.
+         * The directory may be replaced by another clone, but never by a newly bootstrapped cluster.
          */
         INTERRUPTED,
-        /** A data folder with a valid pg_control. */
+        /** The directory has a valid pg_control. */
         PRESENT,
-        /** Not empty, and not a data folder either: never touched. */
+        /** The directory is not empty but is not a PostgreSQL data directory. The agent never modifies it. */
         INVALID,
-        /** It cannot be read. */
         INACCESSIBLE
     }
 
-    /** The postmaster. */
     public enum Process {
         STOPPED,
-        /** Lives, does not let clients in yet, or not any more. */
+        /** The postmaster is running but does not accept connections, because it is starting up or shutting down. */
         STARTING,
         RUNNING
     }
 
-    /** How the agent's status query ended. */
+    /** The outcome of the agent's status query. */
     public enum Probe {
         ANSWERED,
         /**
-         * The server is alive, but rejects the agent: the password is wrong, for example, or no connection is free. Role and WAL
-         * position are known if a replication connection is possible. Standbys and slots are unknown, and look absent.
+         * The server rejects the agent's connection, for example because of a wrong password or max_connections.
+         * Standbys and slots are then unknown. Role and LSN are known if a replication connection succeeds.
          */
         REJECTED,
-        /** The postmaster has been told to shut down. */
         SHUTTING_DOWN,
         NO_ANSWER
     }
 
     /**
-     * Positions in the WAL.
+     * The WAL positions of the server.
      *
-     * @param written of a primary: flushed to its own disk
-     * @param received of a replica: got from upstream
-     * @param replayed of a replica
-     * @param timeline of the last of these
-     * @param replayTimestamp commit time of the last transaction replayed
-     * @param replayPaused whether replay is paused
-     * @param latestEnd of a replica: the last position its upstream reported
-     * @param shortage why replay has paused by itself, and for good: parameters of which the primary has more than this server, such
-     *     as {@code max_connections = 200, here 100}
+     * @param written on a primary, the LSN flushed to its own disk
+     * @param timeline the timeline of the highest of the written, received and replayed LSNs
+     * @param latestEnd on a standby, the last position that its upstream reported
+     * @param insufficientSettings the parameters that are lower than on the primary and thus pause replay for good
      */
     public record Wal(
             Optional<Lsn> written,
@@ -113,9 +91,8 @@ public record PostgresView(
             Optional<Instant> replayTimestamp,
             boolean replayPaused,
             Optional<Lsn> latestEnd,
-            Optional<String> shortage) {
+            Optional<String> insufficientSettings) {
 
-        /** With all parameters it needs. */
         public Wal(
                 Optional<Lsn> written,
                 Optional<Lsn> received,
@@ -158,11 +135,10 @@ public record PostgresView(
                     Optional.empty());
         }
 
-        public Wal withShortage(Optional<String> found) {
+        public Wal withInsufficientSettings(Optional<String> found) {
             return new Wal(written, received, replayed, timeline, replayTimestamp, replayPaused, latestEnd, found);
         }
 
-        /** How far this node is: what a primary wrote, or the most a replica has. */
         public Optional<Lsn> position() {
             if (written.isPresent()) {
                 return written;
@@ -175,13 +151,8 @@ public record PostgresView(
     }
 
     /**
-     * What pg_controldata prints.
-     *
-     * @param state such as {@code in production} or {@code shut down}, in PostgreSQL's words
-     * @param checkpoint "Latest checkpoint location"
-     * @param timeline "Latest checkpoint's TimeLineID"
-     * @param minRecoveryEnd "Minimum recovery ending location", with its timeline
-     * @param rewindable wal_log_hints was on, or the folder has data checksums
+     * The relevant fields of pg_controldata. {@code checkpoint} and {@code timeline} are those of the latest
+     * checkpoint. {@code rewindable} means that wal_log_hints or data checksums are on, as pg_rewind requires.
      */
     public record Control(
             SystemId systemId,
@@ -196,7 +167,7 @@ public record PostgresView(
             return state.equals("shut down") || state.equals("shut down in recovery");
         }
 
-        /** The last thing this folder was is a primary, be it shut down or crashed. */
+        /** Whether the server last ran as a primary, regardless of whether it shut down cleanly or crashed. */
         public boolean wasPrimary() {
             return state.equals("in production")
                     || state.equals("shutting down")
@@ -204,12 +175,11 @@ public record PostgresView(
                     || state.equals("in crash recovery");
         }
 
-        /** Until the first checkpoint on a new timeline, only the minimum recovery point names it. */
+        /** Returns the later of the latest checkpoint's timeline and the minimum recovery point's timeline. */
         public Timeline latestTimeline() {
             return minRecoveryTimeline.filter(timeline::isBefore).orElse(timeline);
         }
 
-        /** It was a primary (or is recovering from having been one) and did not end cleanly. */
         public boolean crashedAsPrimary() {
             return wasPrimary() && !cleanlyShutDown();
         }
@@ -225,11 +195,7 @@ public record PostgresView(
             int syncPriority,
             Optional<Lsn> flushed) {}
 
-    /**
-     * A row of pg_replication_slots.
-     *
-     * @param logical what only a logical slot has
-     */
+    /** A row of pg_replication_slots. {@code logical} is empty for a physical slot. */
     public record Slot(
             String name,
             Optional<Logical> logical,
@@ -244,18 +210,11 @@ public record PostgresView(
         }
     }
 
-    /**
-     * Columns that a logical slot fills.
-     *
-     * @param failover since PostgreSQL 17: standbys with {@code sync_replication_slots} copy the slot
-     * @param synced since PostgreSQL 17: the slot is such a copy
-     */
+    /** The pg_replication_slots columns of a logical slot. failover and synced exist since PostgreSQL 17. */
     public record Logical(String database, String plugin, boolean failover, boolean synced) {}
 
-    /** A line of a timeline's history file. */
     public record HistoryLine(Timeline timeline, Lsn switchPoint, String reason) {}
 
-    /** A parameter that waits for a restart; values in human units. */
     public record PendingRestart(String oldValue, String newValue) {}
 
     public PostgresView {
@@ -268,11 +227,11 @@ public record PostgresView(
         history = List.copyOf(history);
         pendingRestart = Map.copyOf(pendingRestart);
         if (role.isPresent() && process != Process.RUNNING) {
-            throw new IllegalArgumentException("only a running PostgreSQL tells its role, this one is " + process);
+            throw new IllegalArgumentException(
+                    "a role can only be set for a running PostgreSQL, but the process state is " + process);
         }
     }
 
-    /** A view of a PostgreSQL of which only the folder and the process are known. */
     public static PostgresView of(DataDir dataDir, Process process) {
         return new PostgresView(
                 dataDir,
@@ -308,7 +267,7 @@ public record PostgresView(
         return role.equals(Optional.of(Role.REPLICA));
     }
 
-    /** A standby that does not accept connections. It may replay and stream WAL all the same. */
+    /** Whether this is a standby that does not accept connections. It may still stream and replay WAL. */
     public boolean isStartingStandby() {
         return process == Process.STARTING && standbySignal;
     }
@@ -321,15 +280,12 @@ public record PostgresView(
         return replicationState.equals(Optional.of("streaming"));
     }
 
-    /**
-     * Whether it takes writes, or may for all we know: a postmaster lives, it did not tell that it is in recovery, and its
-     * folder does not ask for standby.
-     */
+    /** Whether the server accepts writes, or is running and not known to be a standby. */
     public boolean mayBeWritable() {
         return process != Process.STOPPED && !isReplica() && (isPrimary() || !standbySignal);
     }
 
-    /** It is open and not a standby, whether or not the agent can query it. */
+    /** Whether the server accepts connections and is not a standby, even if the agent cannot query it. */
     public boolean runsAsPrimary() {
         return process == Process.RUNNING && mayBeWritable();
     }

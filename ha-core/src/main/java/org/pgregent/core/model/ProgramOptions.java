@@ -5,18 +5,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/**
- * What the configuration adds to the command line of one of PostgreSQL's programs.
- *
- * @param accepted each as {@code name} or {@code name=value}, without dashes
- * @param refused for each that is left out, where it stands and why
- */
+/** The user's options for a program, without leading dashes, and an error message for each refused option. */
 public record ProgramOptions(List<String> accepted, List<String> refused) {
 
     private static final String COMPRESS = "compress";
 
-    /** What this agent sets itself, and what would keep the program from its work. */
-    private static final Map<Program, Set<String>> NOT_FOR_USERS = Map.of(
+    /** The options that users may not set, because the agent sets them or they would break the operation. */
+    private static final Map<Program, Set<String>> RESERVED_OPTIONS = Map.of(
             Program.INITDB,
             Set.of("pgdata", "nosync", "pwfile", "sync-only", "version"),
             Program.BASEBACKUP,
@@ -45,7 +40,6 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
                     "version",
                     "help"));
 
-    /** Who takes such options. */
     public enum Program {
         INITDB("bootstrap.initdb"),
         BASEBACKUP("postgresql.basebackup"),
@@ -67,11 +61,7 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
         refused = List.copyOf(refused);
     }
 
-    /**
-     * Reads a list of names and {@code name: value}, or one mapping.
-     *
-     * @param section the one in which the program's key stands, if it is given at all
-     */
+    /** Parses the program's options in the section: a mapping, or a list of names and {@code name: value} items. */
     public static ProgramOptions of(Program program, Map<String, Object> section) {
         Reader reader = new Reader(program);
         Object given = section.get(program.key());
@@ -99,7 +89,7 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
             if (item instanceof Map<?, ?> map) {
                 map.forEach(this::add);
             } else if (item == null || item instanceof List) {
-                refuse(String.valueOf(item), "is no option");
+                refuse(String.valueOf(item), "is not a valid option");
             } else {
                 String text = Conversions.text(item);
                 int equals = text.indexOf('=');
@@ -117,12 +107,12 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
         }
 
         private void add(String option, String name, String value) {
-            if (NOT_FOR_USERS.getOrDefault(program, Set.of()).contains(name)) {
-                refuse(name, "is this agent's to set, or would keep it from its work");
+            if (RESERVED_OPTIONS.getOrDefault(program, Set.of()).contains(name)) {
+                refuse(name, "is reserved for the agent or would interfere with it");
             } else if (program == Program.BASEBACKUP && name.equals(COMPRESS) && !value.startsWith("server-")) {
-                refuse(name, "can only be done by the server here, such as server-gzip");
+                refuse(name, "must name a server-side method, such as server-gzip");
             } else if (name.isBlank() || option.indexOf('\0') >= 0) {
-                refuse(name, "is no option");
+                refuse(name, "is not a valid option");
             } else {
                 accepted.add(option);
             }

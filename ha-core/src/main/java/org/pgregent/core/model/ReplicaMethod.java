@@ -6,23 +6,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/**
- * One of the ways to make a replica that {@code create_replica_methods} names.
- *
- * @param section what the configuration says under its name
- */
+/** A method in {@code create_replica_methods}, with the configuration section that is named after it. */
 public record ReplicaMethod(String name, Map<String, Object> section) {
 
     private static final String BASE_BACKUP = "basebackup";
 
-    /** For this program; a command that is to get only what is the user's own does not see them. */
-    private static final List<String> OURS = List.of("no_params", "no_leader", "keep_data");
+    /** The keys that the agent interprets itself. With no_params, they are not passed to the method's command. */
+    private static final List<String> AGENT_KEYS = List.of("no_params", "no_leader", "keep_data");
 
-    /**
-     * In the order in which they are tried; pg_basebackup alone if none is named.
-     *
-     * @param postgresql the section of that name
-     */
+    /** Returns the methods in the order in which they are tried. The default is pg_basebackup alone. */
     public static List<ReplicaMethod> of(Map<String, Object> postgresql) {
         List<ReplicaMethod> methods = names(postgresql).stream()
                 .map(name -> new ReplicaMethod(name, section(postgresql, name)))
@@ -30,7 +22,6 @@ public record ReplicaMethod(String name, Map<String, Object> section) {
         return methods.isEmpty() ? List.of(new ReplicaMethod(BASE_BACKUP, Map.of())) : methods;
     }
 
-    /** As written; none if nothing is. */
     public static List<String> names(Map<String, Object> postgresql) {
         Object given = Optional.ofNullable(postgresql.get("create_replica_methods"))
                 .orElse(postgresql.get("create_replica_method"));
@@ -55,17 +46,16 @@ public record ReplicaMethod(String name, Map<String, Object> section) {
         return name.equals(BASE_BACKUP);
     }
 
-    /** Without a command it is the name that is run. */
     public String command() {
         return Optional.ofNullable(section.get("command")).map(String::valueOf).orElse(name);
     }
 
-    /** It can do without a member to copy from, as from a backup. */
-    public boolean needsNobody() {
+    /** Whether the method works without a source member (no_leader), for example by restoring a backup. */
+    public boolean needsNoSource() {
         return !isBaseBackup() && flag("no_leader");
     }
 
-    /** It can use what is in the data folder. */
+    /** Whether the method can reuse the existing content of the data directory (keep_data). */
     public boolean keepsData() {
         return flag("keep_data");
     }
@@ -74,12 +64,12 @@ public record ReplicaMethod(String name, Map<String, Object> section) {
         return Optional.ofNullable(section.get(key)).flatMap(Conversions::bool).orElse(false);
     }
 
-    /** @param source the connection string of the member to copy from; empty if there is none */
+    /** Returns the command's arguments. {@code source} is the connection string to clone from, or "" if none. */
     public List<String> arguments(String scope, String dataDir, String source) {
         boolean bare = flag("no_params");
         List<String> arguments = new ArrayList<>();
         section.forEach((key, value) -> {
-            if (!key.equals("command") && !(bare && OURS.contains(key))) {
+            if (!key.equals("command") && !(bare && AGENT_KEYS.contains(key))) {
                 arguments.add(argument(key, value));
             }
         });
@@ -92,7 +82,7 @@ public record ReplicaMethod(String name, Map<String, Object> section) {
         return arguments;
     }
 
-    /** Values look as Python prints them: scripts that are there already compare with that. */
+    /** Formats values like Python (True, False, None), because existing Patroni scripts expect those strings. */
     public static String argument(String key, Object value) {
         if (value == null) {
             return "--" + key + "=None";

@@ -5,12 +5,7 @@ import static java.util.Objects.requireNonNull;
 import java.time.Instant;
 import java.util.Optional;
 
-/**
- * A restart that a person wants at a later time.
- *
- * @param at as it was given, with its zone
- * @param postmasterStart of the server it was meant for: with another one it has happened already
- */
+/** A restart that an operator has scheduled. It is no longer needed if the postmaster's start time changes. */
 public record RestartPlan(String at, RestartRequest request, Optional<Instant> postmasterStart) {
 
     public RestartPlan {
@@ -19,7 +14,6 @@ public record RestartPlan(String at, RestartRequest request, Optional<Instant> p
         requireNonNull(postmasterStart, "postmasterStart");
     }
 
-    /** Empty if the time cannot be read. */
     public Optional<Instant> dueAt() {
         return ScheduledTime.parse(at).flatMap(ScheduledTime::instant);
     }

@@ -9,15 +9,9 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.PostgresView.PendingRestart;
 
-/**
- * Which PostgreSQL a person wants restarted, and how long it may take to come up.
- *
- * @param fields {@code role}, {@code postgres_version}, {@code restart_pending}, {@code timeout}: as they were given, for they are
- *     published with a planned restart. The REST interface checks them when a person sends them.
- */
+/** The validated conditions and timeout of a restart request, kept verbatim because the member key shows them. */
 public record RestartRequest(Map<String, Object> fields) {
 
-    /** Whatever it is, with the usual time to come up. */
     public static final RestartRequest ANY = new RestartRequest(Map.of());
 
     public RestartRequest {
@@ -25,7 +19,7 @@ public record RestartRequest(Map<String, Object> fields) {
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
     }
 
-    /** Why this server is not among those that are meant, if so; in words that tools may look for. */
+    /** Returns the request's condition that this server does not meet, if any. Tools may match on the text. */
     public Optional<String> mismatch(PostgresView postgres) {
         boolean otherRole = text("role")
                 .map(wanted -> !wanted.equals(postgres.isPrimary() ? "primary" : postgres.isReplica() ? "replica" : ""))
@@ -45,7 +39,7 @@ public record RestartRequest(Map<String, Object> fields) {
                 : Optional.empty();
     }
 
-    /** How long PostgreSQL may take to come up; empty for what the cluster allows a primary. */
+    /** Returns the time allowed for PostgreSQL to start again, or empty to use primary_start_timeout. */
     public Optional<Duration> timeout() {
         return text("timeout").flatMap(value -> Conversions.integer(value, "s")).map(Duration::ofSeconds);
     }
@@ -55,10 +49,8 @@ public record RestartRequest(Map<String, Object> fields) {
     }
 
     /**
-     * {@code 15.4} as PostgreSQL numbers it, 150004; empty if there are not the two numbers a release has, or the three it had
-     * before 10.
-     *
-     * @throws NumberFormatException if one of its parts is no number
+     * Converts a version such as 15.4 or 9.6.3 to PostgreSQL's numeric form (150004), or returns empty if the number of
+     * parts is wrong. Throws {@link NumberFormatException} if a part is not a number.
      */
     public static Optional<Integer> versionNumber(String text) {
         String[] parts = text.strip().split("\\.", -1);
@@ -66,7 +58,8 @@ public record RestartRequest(Map<String, Object> fields) {
         for (int i = 0; i < parts.length; i++) {
             numbers[i] = Integer.parseUnsignedInt(parts[i]);
             if (numbers[i] < 0 || numbers[i] > 9999) {
-                throw new NumberFormatException("no release has the number " + parts[i]);
+                throw new NumberFormatException(
+                        "a PostgreSQL version component must be between 0 and 9999, but is " + parts[i]);
             }
         }
         if (parts.length == 3) {

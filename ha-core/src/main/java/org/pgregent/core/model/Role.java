@@ -2,17 +2,15 @@ package org.pgregent.core.model;
 
 import java.util.Locale;
 
-/** What a node's PostgreSQL is. A running one is primary or replica. */
+/** The role of a node's PostgreSQL. A running server is either primary or replica. */
 public enum Role {
     PRIMARY,
     REPLICA,
-    /** It was primary, and has not been started since. */
+    /** The server was a primary, and has not been started since it stopped. */
     DEMOTED,
-    /** There is no database yet. */
     UNINITIALIZED;
 
-    /** As Patroni writes it in the store, in REST answers and to callbacks. */
-    public String word() {
+    public String patroniName() {
         return name().toLowerCase(Locale.ROOT);
     }
 }

@@ -3,19 +3,19 @@ package org.pgregent.core.model;
 import java.time.Duration;
 
 /**
- * The safe inequality; {@code docs/safety.md} derives it.
+ * The safety margins that ensure that a primary stops before its lease expires; {@code docs/safety.md} derives them.
  *
- * <p>With t0 the moment before the renewal was sent and T the {@code safeTtl}, D = t0 + T is the first moment at which a rival
- * may hold the leader key. The agent stops PostgreSQL by itself at D - B, the guard kills at D - G, and by D no process of
- * that PostgreSQL can commit.
+ * <p>Let t0 be the time just before the last renewal was sent. The deadline D = t0 + T is the earliest time at which
+ * another node can hold the leader key. The agent stops PostgreSQL at D - B, the guard kills it at D - G, and by D none
+ * of its processes can commit.
  *
- * @param safeTtl T: the ttl granted less the store's slack
- * @param stopMargin B
- * @param killMargin G; the guard asks at D - G and insists at D - G/2
+ * @param safeTtl T: the granted ttl minus the time by which the DCS may expire a lease early
+ * @param stopMargin B: how long before the deadline the agent stops PostgreSQL
+ * @param killMargin G: the guard signals PostgreSQL to exit at D - G, and forces it at D - G/2
  */
 public record SafeTimes(Duration safeTtl, Duration stopMargin, Duration killMargin) {
 
-    /** More than this is not needed to stop or kill a PostgreSQL on a loaded machine (measured: docs/safety.md). */
+    /** This is enough time to stop or kill PostgreSQL on a loaded machine (measurements in docs/safety.md). */
     private static final Duration STOP_MARGIN_MAX = Duration.ofSeconds(5);
 
     public SafeTimes {
@@ -23,26 +23,25 @@ public record SafeTimes(Duration safeTtl, Duration stopMargin, Duration killMarg
                 || killMargin.isZero()
                 || killMargin.compareTo(stopMargin) >= 0
                 || stopMargin.compareTo(safeTtl) >= 0) {
-            throw new IllegalArgumentException(
-                    "0 < G < B < T must hold, not G=" + killMargin + " B=" + stopMargin + " T=" + safeTtl);
+            throw new IllegalArgumentException("0 < killMargin < stopMargin < safeTtl is required, but killMargin="
+                    + killMargin + " stopMargin=" + stopMargin + " safeTtl=" + safeTtl);
         }
     }
 
-    /** Short leases get short margins, or nothing would be left for renewing them. */
+    /** Derives the margins from the ttl. A short ttl gets short margins, to leave time for lease renewal. */
     public static SafeTimes of(Duration safeTtl) {
         Duration quarter = safeTtl.dividedBy(4);
         Duration stop = quarter.compareTo(STOP_MARGIN_MAX) < 0 ? quarter : STOP_MARGIN_MAX;
         return new SafeTimes(safeTtl, stop, stop.dividedBy(2));
     }
 
-    /** Whether loop_wait + retry_timeout + B ≤ T. */
     public boolean allows(Duration loopWait, Duration retryTimeout) {
         return loopWait.plus(retryTimeout).plus(stopMargin).compareTo(safeTtl) <= 0;
     }
 
     /**
-     * The longest time between two renewals, and so between two passes, that keeps the inequality. Where there is none, a twentieth of
-     * the lease: more often would only burden the store.
+     * Returns the longest interval between lease renewals (and thus HA cycles) that leaves time for retry_timeout and
+     * the stop margin. The minimum is a twentieth of the ttl, because more frequent renewals would only load the DCS.
      */
     public Duration longestSleep(Duration loopWait, Duration retryTimeout) {
         Duration room = safeTtl.minus(stopMargin).minus(retryTimeout);

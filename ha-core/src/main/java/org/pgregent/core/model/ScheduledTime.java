@@ -12,19 +12,14 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/**
- * A time as people and programs write it: ISO 8601 with or without seconds, {@code T} or a space in the middle, and a zone
- * such as {@code Z}, {@code UTC}, {@code +02}, {@code +0200} or {@code +02:00}.
- *
- * @param zone empty if none was written; then the moment is not certain
- */
+/** The ISO 8601 time of a scheduled switchover or restart. Without a time zone, its instant is unknown. */
 public record ScheduledTime(LocalDateTime local, Optional<ZoneOffset> zone) {
 
     private static final Pattern PARTS =
             Pattern.compile("\\s*(\\d{4}-\\d{2}-\\d{2})[Tt ]+(\\d{2}:\\d{2}(?::\\d{2}(?:[.,]\\d{1,9})?)?)\\s*"
                     + "([Zz]|UTC|utc|GMT|[+-]\\d{2}(?::?\\d{2})?)?\\s*");
 
-    /** The pattern above takes long for thousands of blanks. */
+    /** The maximum input length. {@link #PARTS} is slow on input with thousands of blanks. */
     private static final int LENGTH_MAX = 60;
 
     private static final DateTimeFormatter TIME = new DateTimeFormatterBuilder()
@@ -40,7 +35,6 @@ public record ScheduledTime(LocalDateTime local, Optional<ZoneOffset> zone) {
     private static final DateTimeFormatter MICROS =
             DateTimeFormatter.ofPattern("yyyy-MM-dd'T'HH:mm:ss.SSSSSSxxx", Locale.ROOT);
 
-    /** Empty if it cannot be understood. */
     public static Optional<ScheduledTime> parse(String text) {
         Matcher m = PARTS.matcher(text);
         if (text.length() > LENGTH_MAX || !m.matches()) {
@@ -64,7 +58,7 @@ public record ScheduledTime(LocalDateTime local, Optional<ZoneOffset> zone) {
         return zone.map(offset -> local.atOffset(offset).toInstant());
     }
 
-    /** As the store's other readers write it, in the zone it was given in: {@code 2037-01-01T00:00:00+00:00}. */
+    /** Formats the time as Patroni writes it to the DCS, in its original zone: {@code 2037-01-01T00:00:00+00:00}. */
     public String iso() {
         DateTimeFormatter format = local.get(ChronoField.MICRO_OF_SECOND) == 0 ? SECONDS : MICROS;
         return format.format(local.atOffset(zone.orElse(ZoneOffset.UTC)));

@@ -12,14 +12,11 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.PostgresView.Slot;
 
 /**
- * The dynamic configuration, read into what the rules use. Bad values give way to defaults, with a warning each.
+ * The parsed dynamic configuration. An invalid value is replaced by its default and produces a warning.
  *
- * @param replicaStartTimeout {@code pg_ctl_timeout}: how long the start of a replica is waited for
- * @param permanentSlots the slots that the configuration names
- * @param ignoreSlots the entries of ignore_slots
- * @param primaryRaceBackoff after the loss of a leader, for how long replicas wait while its WAL still arrives
- * @param unsupported keys of modes this version cannot honour, present and switched on: with any of them this node never leads
- * @param warnings one sentence per value that was not taken as written
+ * @param replicaStartTimeout {@code pg_ctl_timeout}: how long to wait for a standby to start
+ * @param primaryRaceBackoff how long standbys delay the election after the leader is lost, while its WAL still arrives
+ * @param unsupported the enabled features that this version lacks; with any of them, this node never becomes leader
  */
 public record Settings(
         Duration ttl,
@@ -46,14 +43,13 @@ public record Settings(
 
     public static final Duration CONTRACT_SHORTEST_TTL = Duration.ofSeconds(20);
 
-    /** @param shortestTtl the least ttl allowed; with Patroni's 20 s its other minimums hold too */
+    /** Parses the configuration. The minimum retry_timeout is 3 s, or 1 s if {@code shortestTtl} is below 20 s. */
     public static Settings from(DynamicConfig config, Duration shortestTtl) {
         return new Reader(config, shortestTtl).read();
     }
 
-    /** Why a new document cannot be used at all; the one before it stays in force then. */
-    public static Optional<String> refusal(DynamicConfig config) {
-        return DynamicChecks.refusal(config);
+    public static Optional<String> rejectionReason(DynamicConfig config) {
+        return DynamicChecks.rejectionReason(config);
     }
 
     public Settings {
@@ -62,22 +58,23 @@ public record Settings(
         warnings = List.copyOf(warnings);
     }
 
-    /** How long to wait for another member's REST API: a fifth of retry_timeout, which is 2 s by default, and at least 1 s. */
     public Duration memberTimeout() {
         return Duration.ofMillis(Math.max(1000, retryTimeout.toMillis() / 5));
     }
 
-    /** PostgreSQL's settings in this cluster. After synchronous_mode is switched off, commits wait until the key sync is deleted. */
+    /**
+     * Returns the PostgreSQL settings with synchronous_standby_names derived from the /sync key. The parameter stays
+     * set after synchronous_mode is turned off, until that key is deleted.
+     */
     public PostgresSettings postgresIn(ClusterView cluster) {
         Optional<SyncView> key = cluster.activeSync();
         if (!sync.isOn() && key.isEmpty()) {
             return postgres;
         }
-        StandbyNames names = key.orElseGet(() -> SyncView.of(Map.of())).leastNames(sync);
+        StandbyNames names = key.orElseGet(() -> SyncView.of(Map.of())).minimalStandbyNames(sync);
         return postgres.with(new PostgresSettings.Synchronous(names, false, sync.strict(), key));
     }
 
-    /** Whether an entry of ignore_slots matches this slot: every property that the entry gives must be that of the slot. */
     public boolean ignoresSlot(Slot slot) {
         Map<String, String> properties = new TreeMap<>();
         properties.put("name", slot.name());
@@ -93,7 +90,6 @@ public record Settings(
                 }));
     }
 
-    /** Reads one document; holds the warnings while it does. */
     private static final class Reader {
 
         private final Map<String, Object> document;
@@ -125,8 +121,8 @@ public record Settings(
                     loopWait = ttl - 2 * retryTimeout;
                 }
                 warnings.add(
-                        ("loop_wait %d + 2 * retry_timeout %d is above ttl %d, so a slow store could cost a healthy lease;"
-                                        + " going on with loop_wait %d and retry_timeout %d. Raise ttl or lower one of the others.")
+                        ("loop_wait %d + 2 * retry_timeout %d is above ttl %d, so a slow DCS could make a healthy leader lose its lease;"
+                                        + " using loop_wait %d and retry_timeout %d. Raise ttl, or lower loop_wait or retry_timeout.")
                                 .formatted(askedLoop, askedRetry, ttl, loopWait, retryTimeout));
             }
             return new Settings(
@@ -155,7 +151,7 @@ public record Settings(
 
         private SyncSettings sync() {
             return new SyncSettings(
-                    // A standby cluster has no commits of its own.
+                    // Synchronous mode is off in a standby cluster, because no transactions commit there.
                     DynamicChecks.isStandbyCluster(config) ? SyncSettings.Mode.OFF : SyncSettings.Mode.of(config),
                     FlagKey.SYNCHRONOUS_MODE_STRICT.in(document),
                     (int) within(NumberKey.SYNCHRONOUS_NODE_COUNT),
@@ -168,9 +164,9 @@ public record Settings(
             Object value = document.get(key.name());
             Optional<Long> seconds = Optional.ofNullable(value)
                     .flatMap(given -> Conversions.integer(given, "s"))
-                    .filter(s -> s >= key.least() && s <= key.most());
+                    .filter(s -> s >= key.min() && s <= key.max());
             if (value != null && seconds.isEmpty()) {
-                warnings.add("%s is '%s', not a time such as 30min; going on with %smin."
+                warnings.add("%s is '%s', not a duration such as 30min; using %smin."
                         .formatted(key.path(), value, key.fallback() / 60));
             }
             return Duration.ofSeconds(seconds.orElse(key.fallback()));
@@ -197,7 +193,7 @@ public record Settings(
                     }
                 });
             } else if (postgresql.get("parameters") != null) {
-                warnings.add("postgresql.parameters is not a mapping of names to values; it is not used.");
+                warnings.add("postgresql.parameters is not a mapping of names to values; it is ignored.");
             }
             List<String> hba = new ArrayList<>();
             if (postgresql.get("pg_hba") instanceof List<?> lines) {
@@ -224,23 +220,27 @@ public record Settings(
                 return number;
             }
             if (Conversions.integer(value, "").isEmpty()) {
-                warnings.add(key.path() + " is '" + value + "', not a whole number; going on with " + number + ".");
-            } else if (number < key.least()) {
-                warnings.add(key.path() + " is " + number + ", the least is " + key.least() + "; going on with that.");
-                return key.least();
-            } else if (number > key.most()) {
-                warnings.add(key.path() + " is " + number + ", the most is " + key.most() + "; going on with that.");
-                return key.most();
+                warnings.add(key.path() + " is '" + value + "', not a whole number; using " + number + ".");
+            } else if (number < key.min()) {
+                warnings.add(key.path() + " is " + number + ", below the minimum; using " + key.min() + ".");
+                return key.min();
+            } else if (number > key.max()) {
+                warnings.add(key.path() + " is " + number + ", above the maximum; using " + key.max() + ".");
+                return key.max();
             }
             return number;
         }
     }
 
-    /** Modes that come with a later version and that the former configuration did not ask for. */
-    public static List<String> newlyAsked(DynamicConfig former, DynamicConfig present) {
+    public static List<String> newlyUnsupported(DynamicConfig former, DynamicConfig present) {
         List<String> before = DynamicChecks.unsupported(former);
         return DynamicChecks.unsupported(present).stream()
                 .filter(mode -> !before.contains(mode))
                 .toList();
+    }
+
+    /** Returns the timeout for starting the primary: primary_start_timeout, or one minute if that is zero. */
+    public Duration startTimeout() {
+        return primaryStartTimeout.isZero() ? Duration.ofMinutes(1) : primaryStartTimeout;
     }
 }

@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The next changes to this node's slots, in this order: drop, create, advance. Created and advanced are only physical ones. */
+/** The replication slots to drop, then the physical slots to create, then those to advance on this node. */
 public record SlotPlan(List<String> create, List<String> drop, SortedMap<String, Lsn> advance) {
 
     public SlotPlan {

@@ -10,16 +10,14 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * PostgreSQL's {@code synchronous_standby_names}: each commit waits for {@code count} of these standbys.
- *
- * @param standbys empty with a count of 1: commits wait until there are other names
- * @param any written with {@code ANY}, as in quorum mode
+ * A value of {@code synchronous_standby_names}: each commit waits for {@code count} of these standbys. With a count of
+ * 1 and no standbys, commits block until the parameter is changed.
  */
 public record StandbyNames(int count, NavigableSet<String> standbys, boolean any) {
 
     public static final StandbyNames NONE = new StandbyNames(0, new TreeSet<>(), false);
 
-    /** Stands for no standby at all. No node may have this name. */
+    /** A standby name that matches no node, used to make commits block in strict mode. No node may have this name. */
     public static final String PLACEHOLDER = "__patroni_strict_sync_replica_placeholder__";
 
     private static final Pattern COUNTED = Pattern.compile("(?is)(?:(any|first)\\s+)?(\\d{1,4})\\s*\\((.*)\\)");
@@ -31,14 +29,14 @@ public record StandbyNames(int count, NavigableSet<String> standbys, boolean any
         any = any && count > 0;
     }
 
-    /** PostgreSQL compares names without their case, and so does this set. */
+    /** Returns a case-insensitive set, because PostgreSQL compares standby names case-insensitively. */
     public static NavigableSet<String> setOf(Stream<String> names) {
         NavigableSet<String> set = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
         names.forEach(set::add);
         return Collections.unmodifiableNavigableSet(set);
     }
 
-    /** @param text one that PostgreSQL has accepted */
+    /** Parses a value of synchronous_standby_names that PostgreSQL has already accepted as valid. */
     public static StandbyNames parse(String text) {
         if (text.isBlank()) {
             return NONE;
@@ -59,13 +57,12 @@ public record StandbyNames(int count, NavigableSet<String> standbys, boolean any
         return count == 0;
     }
 
-    /** How many nodes of this group have each acknowledged commit, at least. With {@code *} any connection may have confirmed it. */
-    int sureAmong(Set<String> group) {
+    /** Returns the minimum number of nodes in {@code group} that have any acknowledged commit; 0 with {@code *}. */
+    int guaranteedAmong(Set<String> group) {
         long others = standbys.stream().filter(name -> !group.contains(name)).count();
         return standbys.contains("*") ? 0 : (int) Math.max(0, count - others);
     }
 
-    /** The parameter's value, such as {@code "postgres-1"}, {@code 2 (a,b)} or {@code ANY 1 (a,b)}. */
     @Override
     public String toString() {
         if (isEmpty()) {

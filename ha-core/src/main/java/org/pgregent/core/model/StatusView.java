@@ -7,10 +7,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** What the leader last published about the cluster; {@code fields} in order and with what we do not know. */
+/** The /status key, which the leader writes. {@code fields} keeps the original order and includes unknown fields. */
 public record StatusView(Map<String, Object> fields) {
 
-    /** This program's own field. Others leave it out when they write the key, and their promotions are in the history key. */
+    /**
+     * A pgregent-specific field for the timeline that a promotion reserves. Patroni drops it when it writes the /status
+     * key, and records its own promotions in the /history key.
+     */
     public static final String TIMELINE = "regent_timeline";
 
     public StatusView {
@@ -22,7 +25,7 @@ public record StatusView(Map<String, Object> fields) {
         return fields.get("optime") instanceof Number n ? Optional.of(new Lsn(n.longValue())) : Optional.empty();
     }
 
-    /** The number that the last promotion of this program's took, or was about to take. */
+    /** Returns the timeline that a pgregent node last reserved for a promotion, completed or not. */
     public Optional<Timeline> timeline() {
         return Timeline.of(fields.get(TIMELINE));
     }

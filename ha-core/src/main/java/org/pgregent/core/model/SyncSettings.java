@@ -3,17 +3,9 @@ package org.pgregent.core.model;
 import java.time.Duration;
 import java.util.Optional;
 
-/**
- * The dynamic configuration of synchronous replication.
- *
- * @param strict {@code synchronous_mode_strict}; false if the mode is off
- * @param nodeCount {@code synchronous_node_count}
- * @param maximumLag {@code maximum_lag_on_syncnode}; no limit if it is not above zero
- * @param stopTimeout {@code primary_stop_timeout}; empty if the mode is off
- */
+/** The dynamic configuration of synchronous replication. A {@code maximumLag} of zero or less means no limit. */
 public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximumLag, Optional<Duration> stopTimeout) {
 
-    /** {@code synchronous_mode}. */
     public enum Mode {
         OFF,
         ON,
@@ -26,7 +18,6 @@ public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximu
                     : Conversions.bool(word).orElse(false) ? ON : OFF;
         }
 
-        /** The role of a voter in the REST interface. */
         public String standbyRole() {
             return this == QUORUM ? "quorum_standby" : "sync_standby";
         }

@@ -13,11 +13,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The key {@code sync}. Its members are the leader and the voters. The leader has every acknowledged commit, and so has one node in
- * each group of {@code quorum} + 1 members.
- *
- * @param leader empty: synchronous replication is not active
- * @param voters the field {@code sync_standby}
+ * The /sync key. Its members are the leader and the synchronous standbys ("voters"). Every acknowledged commit is on
+ * the leader, and on at least one node in any group of {@code quorum} + 1 members. The leader is empty if synchronous
+ * replication is not active.
  */
 public record SyncView(Optional<String> leader, int quorum, NavigableSet<String> voters) {
 
@@ -25,12 +23,12 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
         voters = StandbyNames.setOf(voters.stream());
     }
 
-    /** Only this leader may lead again. */
+    /** Returns a /sync key without standbys, so that only the given leader may become leader again. */
     public static SyncView alone(NodeName leader) {
         return new SyncView(Optional.of(leader.value()), 0, new TreeSet<>());
     }
 
-    /** A quorum that cannot be read counts as the highest, because too few votes could lose a commit. */
+    /** Parses the /sync key. An invalid quorum becomes the number of standbys, so no failover can lose a commit. */
     public static SyncView of(Map<String, Object> fields) {
         NavigableSet<String> voters = StandbyNames.setOf(text(fields.get("sync_standby")).stream()
                 .flatMap(names -> Arrays.stream(names.split(",")))
@@ -46,7 +44,6 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
         return Optional.ofNullable(value).map(Object::toString).filter(text -> !text.isEmpty());
     }
 
-    /** As it is written to the store. */
     public Map<String, Object> fields() {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("leader", leader.orElse(null));
@@ -71,33 +68,34 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
         return isLeader(name) || isVoter(name);
     }
 
-    /** How many other members must answer that they are not ahead of this candidate. */
+    /** Returns how many other members must confirm that they are not ahead of this election candidate. */
     public int votesNeededBy(NodeName candidate) {
         return isLeader(candidate) ? 0 : isVoter(candidate) ? quorum : quorum + 1;
     }
 
     /**
-     * Whether each group that can elect a leader has a node with each commit that these names acknowledge. Example: the voters are n2
-     * and n3, and commits wait for one of them. Quorum 1 is safe. With quorum 0, n3 could lead without a commit that n2 confirmed.
+     * Whether no election under this /sync key can lose a commit acknowledged under the given
+     * synchronous_standby_names. Example: the key lists n2 and n3, and commits wait for either. Quorum 1 is safe. With
+     * quorum 0, n3 could become leader without a commit that only n2 confirmed.
      */
     public boolean isSafeWith(StandbyNames names) {
-        return quorum + names.sureAmong(voters) >= voters.size();
+        return quorum + names.guaranteedAmong(voters) >= voters.size();
     }
 
-    /** The fewest confirmations that are safe with this key; at least one in strict mode. */
-    public StandbyNames leastNames(SyncSettings settings) {
+    /** Returns the weakest synchronous_standby_names that is safe with this key; never empty in strict mode. */
+    public StandbyNames minimalStandbyNames(SyncSettings settings) {
         int count = Math.max(settings.strict() ? 1 : 0, voters.size() - quorum);
         return new StandbyNames(count, voters, settings.isQuorum() || count < voters.size());
     }
 
-    /** The key of a new leader. All members stay, so that they can replace it if it dies during its promotion. */
+    /** Returns the /sync key for a new leader. It keeps all other nodes, so they can take over if promotion fails. */
     public SyncView claimedBy(NodeName next) {
         Stream<String> others =
                 Stream.concat(leader.stream(), voters.stream()).filter(name -> !name.equalsIgnoreCase(next.value()));
         return new SyncView(Optional.of(next.value()), quorum, StandbyNames.setOf(others));
     }
 
-    /** Fewer voters with the same quorum are safe with all names with which this key is. */
+    /** Returns this key with only the matching standbys. Removing standbys preserves {@link #isSafeWith}. */
     public SyncView keeping(Predicate<String> stays) {
         NavigableSet<String> rest = StandbyNames.setOf(voters.stream().filter(stays));
         return new SyncView(leader, Math.min(quorum, rest.size()), rest);

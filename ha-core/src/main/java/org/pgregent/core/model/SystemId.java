@@ -1,6 +1,6 @@
 package org.pgregent.core.model;
 
-/** PostgreSQL's "Database system identifier": two data folders with different ones never belong to one cluster. */
+/** PostgreSQL's "Database system identifier", which is the same in all data directories of one cluster. */
 public record SystemId(String value) {
 
     public SystemId {
@@ -9,7 +9,6 @@ public record SystemId(String value) {
         }
     }
 
-    /** All digits and at least ten of them. */
     public static boolean isValid(String text) {
         return text.length() >= 10 && text.chars().allMatch(c -> c >= '0' && c <= '9');
     }

@@ -5,7 +5,6 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 
-/** A node's tags: the known ones interpreted, all of them kept as they were written. */
 public record Tags(Map<String, Object> all) {
 
     public static final Tags NONE = new Tags(Map.of());
@@ -14,17 +13,17 @@ public record Tags(Map<String, Object> all) {
         all = Collections.unmodifiableMap(new LinkedHashMap<>(all));
     }
 
-    /** Given both, the boolean wins over the priority. */
+    /** Whether the node must not be promoted. The nofailover tag takes precedence over failover_priority. */
     public boolean noFailover() {
         return FlagKey.NOFAILOVER.givenIn(all).orElseGet(() -> NumberKey.FAILOVER_PRIORITY.in(all) <= 0);
     }
 
-    /** With {@code nofailover: false} a node of priority 0 may lead, but stands back behind all others. */
+    /** Returns failover_priority. A node with priority 0 can still be promoted if it sets nofailover: false. */
     public long failoverPriority() {
         return noFailover() ? 0 : Math.max(0, NumberKey.FAILOVER_PRIORITY.in(all));
     }
 
-    /** Given both, the boolean wins over the priority. */
+    /** Whether the node must not be a synchronous standby. The nosync tag takes precedence over sync_priority. */
     public boolean noSync() {
         return FlagKey.NOSYNC.givenIn(all).orElseGet(() -> syncPriority() <= 0);
     }
@@ -33,7 +32,6 @@ public record Tags(Map<String, Object> all) {
         return NumberKey.SYNC_PRIORITY.in(all);
     }
 
-    /** As a node publishes them while it cannot be a synchronous standby. */
     public Tags withNoSync() {
         Map<String, Object> more = new LinkedHashMap<>(all);
         more.put(FlagKey.NOSYNC.name(), true);

@@ -1,6 +1,5 @@
 package org.pgregent.core.model;
 
-/** The kinds of long work, each with the words an operator sees. */
 public enum TaskKind {
     INITDB("initializing a new cluster"),
     START_PRIMARY("starting as primary"),
@@ -12,54 +11,53 @@ public enum TaskKind {
     SET_STANDBY_NAMES("setting synchronous_standby_names"),
     AWAIT_STANDBY_NAMES("waiting until all processes use synchronous_standby_names"),
     ADMIT_CLIENTS("admitting clients"),
-    END_SENDERS("ending replication connections"),
-    NOTE_CAUGHT_UP("noting that the copy has caught up"),
+    END_SENDERS("terminating replication connections"),
+    NOTE_CAUGHT_UP("recording that the cloned standby has caught up"),
     STOP("stopping PostgreSQL"),
-    /** A command of the users' may forbid the promotion that comes next. */
     PRE_PROMOTE("promote"),
     PROMOTE("promote"),
     CLONE("bootstrap from leader"),
     REINITIALIZE("reinitialize"),
     CHECK_DIVERGENCE("comparing timelines with the leader"),
-    ASK_UPSTREAM("asking whether the primary is still there"),
+    ASK_UPSTREAM("testing the connection to another PostgreSQL server"),
     REWIND("running pg_rewind"),
     CHECKPOINT("checkpoint"),
     CRASH_RECOVERY("doing crash recovery in a single user mode"),
-    SET_ASIDE("setting the data directory aside"),
+    SET_ASIDE("renaming the data directory"),
     REMOVE_DATA("removing the data directory");
 
-    private final String words;
+    private final String description;
 
-    TaskKind(String words) {
-        this.words = words;
+    TaskKind(String description) {
+        this.description = description;
     }
 
-    public String words() {
-        return words;
+    public String description() {
+        return description;
     }
 
-    /** Whether the data folder is worked on by a program that lets no client in, so that what runs there takes no writes. */
-    public boolean letsNobodyIn() {
+    /** Whether this task works on the data directory without accepting clients, so no client can write. */
+    public boolean acceptsNoClients() {
         return switch (this) {
             case INITDB, CLONE, REINITIALIZE, REWIND, CRASH_RECOVERY, SET_ASIDE, REMOVE_DATA -> true;
             default -> false;
         };
     }
 
-    /** Whether PostgreSQL may take writes while, or because, this task runs. */
+    /** Whether PostgreSQL may accept writes during this task or as its result. */
     public boolean makesWritable() {
         return this == START_PRIMARY || this == RESTART_PRIMARY || this == PROMOTE;
     }
 
-    /** Passes beside a PostgreSQL that goes on as it is. */
-    public boolean leavesItRunning() {
+    /** Whether PostgreSQL keeps running in its current role during this task. */
+    public boolean keepsPostgresRunning() {
         return switch (this) {
             case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
             default -> isOfSynchronousMode();
         };
     }
 
-    /** Commits may wait for such a task. */
+    /** Whether this task manages synchronous replication. Commits may be blocked until such a task completes. */
     public boolean isOfSynchronousMode() {
         return switch (this) {
             case SET_STANDBY_NAMES, AWAIT_STANDBY_NAMES, ADMIT_CLIENTS, END_SENDERS, NOTE_CAUGHT_UP -> true;
@@ -67,7 +65,6 @@ public enum TaskKind {
         };
     }
 
-    /** PostgreSQL goes down to come up again as what it was. */
     public boolean restarts() {
         return this == RESTART_PRIMARY || this == RESTART_REPLICA;
     }

@@ -4,15 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import java.util.Optional;
 
-/**
- * The long work of this node, at most one at a time, or the end of the last one.
- *
- * @param id counts up with every task started since this agent began
- * @param startedNanos on the monotonic clock
- * @param endedNanos when it ended
- * @param failure why it failed
- * @param divergence what {@link TaskKind#CHECK_DIVERGENCE} found
- */
+/** The running background task, or the outcome of the last one. A node runs at most one task at a time. */
 public record TaskView(
         long id,
         TaskKind kind,
@@ -22,7 +14,6 @@ public record TaskView(
         Optional<String> failure,
         Optional<Divergence> divergence) {
 
-    /** How far it got. */
     public enum Phase {
         RUNNING,
         DONE,
@@ -30,11 +21,10 @@ public record TaskView(
         CANCELLED
     }
 
-    /** Whether this node's WAL left the path of the leader's. */
     public enum Divergence {
         NONE,
         DIVERGED,
-        /** Could not be told; the failure says why. */
+        /** The check was inconclusive. The task's failure message gives the reason. */
         UNKNOWN
     }
 

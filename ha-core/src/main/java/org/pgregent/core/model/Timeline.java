@@ -3,16 +3,15 @@ package org.pgregent.core.model;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** A branch of the cluster's history; every promotion starts the next one. */
 public record Timeline(long number) implements Comparable<Timeline> {
 
     public Timeline {
         if (number < 1) {
-            throw new IllegalArgumentException("timelines count from 1, not " + number);
+            throw new IllegalArgumentException("a timeline ID must be at least 1, but is " + number);
         }
     }
 
-    /** Of a number that another program wrote; empty if PostgreSQL, which counts in 32 bits, can have no such timeline. */
+    /** Converts a JSON value from another program. Returns empty unless it is a valid 32-bit timeline ID. */
     public static Optional<Timeline> of(@Nullable Object number) {
         return number instanceof Number n && n.doubleValue() >= 1 && n.doubleValue() <= 0xFFFF_FFFFL
                 ? Optional.of(new Timeline(n.longValue()))

@@ -2,7 +2,7 @@ package org.pgregent.core.model;
 
 import static java.util.Objects.requireNonNull;
 
-/** What was read, with the store's opaque name for that state of the key, so that a write can be tied to it. */
+/** The value of a DCS key together with its opaque version, which a conditional write can be based on. */
 public record Versioned<T>(T value, String version) {
 
     public Versioned {

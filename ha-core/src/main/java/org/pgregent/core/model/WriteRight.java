@@ -3,11 +3,8 @@ package org.pgregent.core.model;
 import java.time.Duration;
 
 /**
- * Until when this node's PostgreSQL may take writes, and what allows it. Fencing, the guard, the last check before a promotion and the
- * length of a pass all go by this value.
- *
- * @param untilNanos the deadline: the first moment at which another node may be primary
- * @param times the margins before the deadline
+ * The time-limited permission of this node's PostgreSQL to accept writes. {@code untilNanos} is the earliest time at
+ * which another node may be primary. Fencing, the guard's deadline and the time limit of an HA cycle depend on it.
  */
 public record WriteRight(Source source, long untilNanos, SafeTimes times) {
 
@@ -15,11 +12,11 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
 
     public enum Source {
         NONE,
-        /** This node's lease in the store: the leader key hangs on it, and another node can have the key only when it has ended. */
+        /** The leader key is attached to this node's lease, so no other node can take it before that expires. */
         LEASE,
-        /** Every other member in the failsafe key has accepted this primary, and does not lead before this right ends. */
+        /** All other members in the /failsafe key have promised this primary not to promote until the deadline. */
         FAILSAFE,
-        /** A former process of this agent led, and this one is taking its primary over. */
+        /** The previous agent process was the leader, and this process is taking over its running primary. */
         ADOPTED
     }
 
@@ -27,12 +24,11 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
         return source != Source.NONE;
     }
 
-    /** The deadline less the stop margin: from here on PostgreSQL must be on its way down. */
+    /** Returns the time at which the agent must begin to stop PostgreSQL: the deadline minus the stop margin. */
     public long stopAtNanos() {
         return untilNanos - times.stopMargin().toNanos();
     }
 
-    /** Time left until the deadline less the stop margin; zero if there is no right. */
     public Duration leftAt(long monotonicNanos) {
         return exists() ? Duration.ofNanos(Math.max(0, stopAtNanos() - monotonicNanos)) : Duration.ZERO;
     }
@@ -41,7 +37,7 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
         return leftAt(monotonicNanos).isZero();
     }
 
-    /** Both rights count, so PostgreSQL may write for as long as one of them lasts. */
+    /** Returns whichever permission lasts longer, because PostgreSQL may accept writes as long as either is valid. */
     public WriteRight or(WriteRight other) {
         return !exists() || other.exists() && other.stopAtNanos() - stopAtNanos() > 0 ? other : this;
     }

@@ -1,4 +1,4 @@
-/** Values: what was seen, what is wanted, what is remembered. No I/O, no clock, no thread. */
+/** Immutable values for the observed state and the configuration, without I/O, clock or threads. Internal API. */
 @NullMarked
 package org.pgregent.core.model;
 

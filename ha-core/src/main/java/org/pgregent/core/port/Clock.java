@@ -2,12 +2,11 @@ package org.pgregent.core.port;
 
 import java.time.Instant;
 
-/** The two times; see {@link org.pgregent.core.model.Now}. */
 public interface Clock {
 
     /**
-     * Nanoseconds of a clock that neither jumps nor stops, not even while the machine sleeps, and that the guard reads too.
-     * Never later than the true time, so that a lease counted from it ends early rather than late.
+     * Returns the time of a clock that never jumps or stops, even during system suspend. The guard reads the same
+     * clock. It is never ahead of the true time, so a lease deadline computed from it errs on the early side.
      */
     long monotonicNanos();
 

@@ -8,22 +8,21 @@ import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 
-/** What failsafe mode needs: requests to the members, and a note that outlives the agent and a power cut. */
+/** The I/O of failsafe mode: sends {@code POST /failsafe}, and saves on disk which requests this node accepted. */
 public interface Failsafe {
 
     /** The body of {@code POST /failsafe}. */
     record Call(NodeName name, String connUrl, String apiUrl, Map<String, Lsn> slots) {}
 
     /**
-     * Asks all members at once, each a second time if it does not answer within the timeout, and returns at once.
-     *
-     * @param done called once, on any thread, with the members that accepted and for how long each is bound
+     * Sends {@code POST /failsafe} to all members asynchronously, with one retry after a timeout. {@code done} is
+     * called once, on any thread, with the members that accepted and how long each promises not to promote.
      */
-    void ask(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done);
+    void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done);
 
-    /** The note that the former agent left: the primaries it had accepted, and for how long. */
-    Map<NodeName, Duration> noted();
+    /** Returns the primaries whose failsafe requests the previous agent accepted, and each promise's duration. */
+    Map<NodeName, Duration> loadAccepted();
 
-    /** Replaces the note. Blocks until it is on disk; one thread at a time. */
-    void note(Map<NodeName, Duration> accepted) throws IOException;
+    /** Durably saves the primaries whose failsafe requests this node accepted. Must not be called concurrently. */
+    void saveAccepted(Map<NodeName, Duration> accepted) throws IOException;
 }

@@ -6,15 +6,14 @@ import java.util.function.Consumer;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 
-/** The other members' REST interface. */
+/** The client for the REST APIs of the other members. */
 public interface Peers {
 
-    /** Whom to ask, and where. */
     record Peer(NodeName name, String apiUrl) {}
 
     /**
-     * Asks all at once and returns at once; {@code done} gets one answer per peer, on any thread, no later than shortly after
-     * the timeout.
+     * Queries all peers in parallel and returns immediately. {@code done} receives one result per peer, on any thread,
+     * at the latest shortly after the timeout.
      */
-    void ask(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done);
+    void query(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done);
 }

@@ -12,170 +12,144 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 
 /**
- * This node's PostgreSQL.
+ * Controls this node's PostgreSQL.
  *
- * <p>{@link #observe} and {@link #syncSlots} are short and called from the agent's thread ({@code observe} from others too, so it
- * is safe for use by many threads). All other calls may take long and are made from
- * one task thread at a time. They end soon after their timeout with a {@link PostgresException}, or after an interrupt with
- * {@link InterruptedException}, leaving no child program of theirs behind. All are idempotent: doing again what is done
- * already succeeds.
+ * <p>{@link #observe} and {@link #syncSlots} return quickly and are called from the agent's thread; {@code observe} is
+ * thread-safe because other threads call it too. All other methods may take long and are called from one task thread at
+ * a time. They throw {@link PostgresException} soon after their timeout, or {@link InterruptedException} after an
+ * interrupt, and leave no child process behind. All methods are idempotent.
  */
 public interface Postgres {
 
-    /** How to stop. */
     enum StopMode {
-        /** Clients are cut, a checkpoint is written. */
         FAST,
-        /** At once, as if it had crashed. */
         IMMEDIATE
     }
 
-    /** Looks at all of it, within about {@code timeout}. Never throws on account of PostgreSQL: what fails is in the view. */
+    /** Collects PostgreSQL's state within about {@code timeout}. Errors are part of the result, never thrown. */
     PostgresView observe(Duration timeout);
 
     /**
-     * Makes a new data folder with the superuser, the replication and the rewind user, and with all that the configuration wants
-     * done to a new cluster, ready to be started. Meanwhile only the superuser on this machine can connect. Only into
-     * an empty or unfinished folder. If an earlier try got as far as the data, this one goes on from there.
-     *
-     * @throws PostgresException also if the folder is neither
+     * Bootstraps an empty data directory, or resumes an unfinished one: creates the superuser and the replication and
+     * rewind users, and runs the configured bootstrap steps. Meanwhile only the local superuser can connect.
      */
     void initialize(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
 
-    /** Whether {@link #initialize} runs a command of the user's instead of initdb. */
     default boolean initializesByCommand() {
         return false;
     }
 
-    /** Starts as primary: no standby signal, no upstream. Returns when it lets clients in. */
+    /** Starts PostgreSQL as a primary, without standby.signal or an upstream. Returns when it accepts connections. */
     void startPrimary(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
 
     /**
-     * Starts as standby of the upstream, or without one. Returns when it lets clients in.
-     *
-     * @param timeout for that; what has to be done to the folder first has its own time, and after a timeout the server goes on
-     *     starting
+     * Starts PostgreSQL as a standby and returns when it accepts connections. The timeout applies only to that wait,
+     * not to preparing the data directory, and the server continues to start after it.
      */
     void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Points a running standby to another upstream, or to none; restarts it where its version needs that. */
+    /** Points a running standby to another upstream, or to none. Restarts it if its version requires that. */
     void follow(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Stops, and returns when no process of it lives. Stopping a stopped one succeeds. */
+    /** Stops PostgreSQL and returns when all of its processes have exited. Succeeds if it is already stopped. */
     void stop(StopMode mode, Duration timeout) throws PostgresException, InterruptedException;
 
+    /** Promotes a standby and waits until it has replayed all WAL and left recovery. Times out if replay stalls. */
+    void promote(Timeline next, Duration stallTimeout) throws PostgresException, InterruptedException;
+
     /**
-     * Promotes a running standby; returns when it is out of recovery. It replays all it has before, and as long as that moves on it is
-     * waited for.
-     *
-     * @param standstill ends the wait: for so long nothing moved on
+     * Whether the running server was signalled to promote, possibly by a previous agent process. A promotion cannot be
+     * cancelled and may still be pending. Must be cheap, because every HA cycle calls it.
      */
-    void promote(Timeline next, Duration standstill) throws PostgresException, InterruptedException;
+    boolean isPromotionRequested();
+
+    /** Returns the value last saved by {@link #recordCluster}, even before a restart. Called in every HA cycle. */
+    Optional<String> recordedCluster();
 
     /**
-     * The server that runs now was asked to promote, be it by a former process of this agent: that cannot be taken back, and may
-     * not have happened yet. Cheap; asked in every pass.
-     */
-    boolean wasAskedToPromote();
-
-    /** What {@link #noteCluster} was last given, by this process or a former one. Cheap; asked in every pass. */
-    Optional<String> notedCluster();
-
-    /**
-     * Whether that was noted on another machine, from which the data folder and what lies beside it were copied. Also true for a base
-     * backup that has not been started yet.
+     * Whether the record of {@link #recordCluster} was written on another machine and copied here along with the data
+     * directory. Also true for a base backup that has not been started yet.
      */
     boolean isCopied();
 
-    /** Notes outside of the data folder which cluster this node belongs to. */
-    void noteCluster(String cluster) throws PostgresException;
+    /** Records, outside the data directory, which cluster this node belongs to. */
+    void recordCluster(String cluster) throws PostgresException;
 
-    /** Writes a checkpoint on a running primary. If the agent cannot log in, this returns without one. */
+    /** Runs CHECKPOINT on a running primary. Does nothing if the server rejects the agent's connection. */
     void checkpoint(Duration timeout) throws PostgresException, InterruptedException;
 
-    /**
-     * Copies the cluster's data into an empty or unfinished folder, ready to be started as a standby, in one of the ways that the
-     * settings name.
-     *
-     * @param source the member to copy from; without one only methods are tried that need no member
-     */
+    /** Clones into an empty or unfinished data directory. Without a source, only no_leader methods are tried. */
     void cloneFrom(PostgresSettings settings, Optional<Upstream> source, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** @throws PostgresException unless that PostgreSQL is there, lets a standby in, and has the cluster whose data lies here, if any */
-    void requireAnswerOf(PostgresSettings settings, Upstream other, Duration timeout)
+    /** Fails unless the other server accepts replication connections and has this node's system identifier. */
+    void requireReachable(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /**
-     * Whether the WAL of this node (a standby, or stopped in any way) left the path of the leader's timeline. Asks the
-     * leader over a replication connection, and changes nothing.
-     */
+    /** Checks whether this node's WAL has diverged from the leader's. Read-only; PostgreSQL may be stopped. */
     Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Takes the stopped data folder back to where the leader's history and its own parted. */
+    /** Runs pg_rewind on the stopped server's data directory, undoing its changes since it diverged from the leader. */
     void rewindFrom(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException;
 
     /**
-     * Recovers a crashed primary in single-user mode if it could not accept connections as a standby without an upstream. Otherwise
-     * the data directory is left unchanged.
+     * Runs crash recovery of a former primary in single-user mode, but only if the server, started as a standby without
+     * an upstream, would otherwise never accept connections.
      */
-    void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
+    void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout)
+            throws PostgresException, InterruptedException;
 
-    /** Renames the stopped data folder to {@code <data_dir>.failed}, with a number if that is taken. */
+    /** Renames the stopped server's data directory to {@code <data_dir>.failed}, numbered if that name exists. */
     void setAside() throws PostgresException, InterruptedException;
 
-    /** Deletes the stopped data folder. Only ever called because the configuration or a person asked for it. */
+    /** Deletes the stopped server's data directory. Called only if the configuration or an operator requests it. */
     void removeData() throws PostgresException, InterruptedException;
 
-    /** The same after a divergence. It fails if the checkpoint of {@link #recoverCrashIfNeeded} may be the only cause. */
+    /**
+     * Deletes a data directory that has diverged from the leader. Fails instead if its WAL ends with the checkpoint of
+     * the agent's own crash recovery, because that checkpoint may be the only cause of the divergence.
+     */
     default void removeDivergedData(Duration timeout) throws PostgresException, InterruptedException {
         removeData();
     }
 
-    /** The same for a program that makes the next copy out of what is there: until that is done, the folder is unfinished. */
-    default void leaveDataToCopy() throws PostgresException, InterruptedException {
+    /** Marks the data directory as unfinished but keeps its files, for a clone method with keep_data. */
+    default void keepDataForClone() throws PostgresException, InterruptedException {
         removeData();
     }
 
-    /**
-     * Brings the configuration files in line and, when running, reloads. The fingerprint of the settings is in the view
-     * afterwards.
-     */
+    /** Writes the settings to the configuration files and reloads PostgreSQL if it is running. */
     void applyConfiguration(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
 
     /**
-     * Returns when no process acknowledges commits by other names than these. That is later than {@code SHOW} says.
-     *
-     * @param wereEmpty then the checkpointer has to read them, too, because it tells the sessions that they must wait
+     * Waits until every server process uses these synchronous_standby_names, which is later than {@code SHOW} suggests.
+     * If the old value was empty, that includes the checkpointer, which sets the flag that makes commits wait.
      */
     void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Ends the refusal of new sessions with which a primary begins in strict mode. */
+    /** Lets the primary accept new sessions. With synchronous_mode_strict, a new primary refuses them at first. */
     void admitClients(Duration timeout) throws PostgresException, InterruptedException;
 
     /** Terminates these processes if they still are WAL senders. */
-    void endSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException;
+    void terminateSenders(List<Integer> pids, Duration timeout) throws PostgresException, InterruptedException;
 
-    /** Removes the mark that {@link #cloneFrom} leaves on the disk; see {@link org.pgregent.core.model.SyncState#freshCopy}. */
-    void noteCaughtUp() throws PostgresException;
+    /** Removes the marker file with which {@link #cloneFrom} flags a standby that has not caught up yet. */
+    void markCaughtUp() throws PostgresException;
 
-    /** Drops slots, then creates and advances physical ones. What cannot be done now is left for the next time. */
+    /** Drops replication slots, then creates and advances physical ones. Failed changes wait for the next call. */
     void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException;
 
-    /**
-     * Calls the hint, on any thread and within tens of milliseconds, when a postmaster of this data folder has ended, however
-     * it was started. One hint at a time; a new one replaces the old.
-     */
+    /** Sets the listener that is called promptly, on any thread, when any postmaster of this directory exits. */
     void onExit(Runnable hint);
 
     /**
-     * Calls the hint, on any thread and several times a second, while clients wait for a synchronous standby and no commit is
-     * acknowledged. The first call comes within a second. A new hint replaces the old one.
+     * Sets the listener that is called several times a second, on any thread, while clients wait for a synchronous
+     * standby and no commit is acknowledged. The first call comes within a second.
      */
     void onStall(Runnable hint);
 }

@@ -1,6 +1,6 @@
 package org.pgregent.core.port;
 
-/** PostgreSQL or one of its programs did not do what was asked; the message says which and why, in one line. */
+/** Thrown when PostgreSQL or one of its programs fails. The one-line message names the operation and the cause. */
 public final class PostgresException extends Exception {
 
     private static final long serialVersionUID = 1L;

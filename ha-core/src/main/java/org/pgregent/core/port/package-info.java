@@ -1,4 +1,4 @@
-/** What the agent needs from the world. A production version and a simulated one stand behind each of these. */
+/** The agent's interfaces to the outside world, each with a real and a simulated implementation. Internal API. */
 @NullMarked
 package org.pgregent.core.port;
 

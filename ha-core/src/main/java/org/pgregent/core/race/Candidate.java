@@ -10,17 +10,17 @@ import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.Timeline;
 
 /**
- * A node that could lead, as far as it is known: by what it sees of itself, by its answer, or by its record in the store.
+ * The state of a node that might become the leader.
  *
- * @param answers its agent answers and tells a position; a record in the store counts as an answer
+ * @param reachable its agent responds and reports a WAL position; always true if the state comes from the member key
  * @param guarded a guard can stop its PostgreSQL
- * @param freshCopy its data was copied anew and has not caught up; only the node itself knows that
+ * @param catchingUp it was cloned and has not caught up with a leader yet; known only for the local node
  */
 public record Candidate(
         NodeName name,
-        boolean answers,
+        boolean reachable,
         boolean guarded,
-        boolean freshCopy,
+        boolean catchingUp,
         Tags tags,
         Optional<Timeline> timeline,
         Optional<Lsn> position) {
@@ -30,7 +30,7 @@ public record Candidate(
                 node.name(),
                 true,
                 node.guard().allowsLeading(),
-                node.postgres().sync().freshCopy(),
+                node.postgres().sync().newClone(),
                 node.tags(),
                 node.postgres().wal().timeline(),
                 node.postgres().wal().position());

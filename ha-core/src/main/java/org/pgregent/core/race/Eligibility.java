@@ -8,37 +8,35 @@ import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.race.Objection.Clause;
 
-/**
- * Why one node, taken by itself, may not lead. An election, an order by hand, a hand-over, the second look before a promotion, the REST
- * interface and {@code regentctl explain} ask here; {@link Race} then compares the nodes that may.
- */
+/** Checks whether a single node is eligible to be the leader; {@link Race} then compares the eligible nodes. */
 public final class Eligibility {
 
     private Eligibility() {}
 
-    /** All clauses. */
     public static Optional<Objection> objection(Candidate candidate, ClusterView cluster, Settings settings) {
-        return unavailable(candidate)
-                .or(() -> asynchronous(candidate, cluster, settings))
-                .or(() -> misplaced(candidate, cluster, settings))
-                .or(() -> lagging(candidate, cluster, settings));
+        return checkAvailability(candidate)
+                .or(() -> checkSynchronous(candidate, cluster, settings))
+                .or(() -> checkTimeline(candidate, cluster, settings))
+                .or(() -> checkLag(candidate, cluster, settings));
     }
 
-    /** Clauses that do not depend on its WAL. */
-    public static Optional<Objection> unavailable(Candidate candidate) {
-        if (!candidate.answers()) {
-            return objection(Clause.NOT_REACHABLE, "I do not answer", "not reachable");
+    public static Optional<Objection> checkAvailability(Candidate candidate) {
+        if (!candidate.reachable()) {
+            return objection(Clause.NOT_REACHABLE, "this node does not respond", "not reachable");
         }
         if (candidate.tags().noFailover()) {
             return objection(Clause.NOT_ALLOWED, "I am not allowed to promote", "not allowed to promote");
         }
         return candidate.guarded()
                 ? Optional.empty()
-                : objection(Clause.NO_GUARD, "I have no guard", "not watchdog capable");
+                : objection(Clause.NO_GUARD, "no guard is running on this node", "not watchdog capable");
     }
 
-    /** In quorum mode a node outside of the key sync may lead with one more vote; {@link Votes} counts them. */
-    public static Optional<Objection> asynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
+    /**
+     * Refuses a node that may lack synchronous commits. In quorum mode, a node that is not in the /sync key passes
+     * here, but needs one additional vote; see {@link Votes}.
+     */
+    public static Optional<Objection> checkSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         Optional<SyncView> sync = cluster.bindingSync(settings);
         if (sync.isPresent() && !settings.sync().isQuorum() && !sync.get().isMember(candidate.name())) {
             return objection(
@@ -46,61 +44,63 @@ public final class Eligibility {
                     "I am not a synchronous standby" + Votes.remedy(sync.get()),
                     "not a synchronous standby");
         }
-        return sync.filter(key -> candidate.freshCopy())
+        return sync.filter(key -> candidate.catchingUp())
                 .flatMap(key -> objection(
                         Clause.FRESH_COPY,
-                        "my data was copied anew and has not caught up with a leader" + Votes.remedy(key),
-                        "a fresh copy"));
+                        "I was cloned and have not caught up with a leader yet" + Votes.remedy(key),
+                        "a new clone that has not caught up yet"));
     }
 
-    /** Members of the key sync are not checked for lag and timeline: the one that wins an election has all acknowledged commits. */
+    /** Members of the /sync key skip the lag and timeline checks: the one elected has all acknowledged commits. */
     private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         return cluster.bindingSync(settings)
                 .filter(sync -> sync.isMember(candidate.name()))
                 .isPresent();
     }
 
-    /** Refuses a node whose position is unknown, or that is on an older timeline and not in the key sync; for orders by hand, too. */
-    public static Optional<Objection> misplaced(Candidate candidate, ClusterView cluster, Settings settings) {
+    /**
+     * Refuses a node whose WAL position or timeline is unknown, or that is on an older timeline and not in the /sync
+     * key. This check also applies to a manual failover.
+     */
+    public static Optional<Objection> checkTimeline(Candidate candidate, ClusterView cluster, Settings settings) {
         if (candidate.position().isEmpty()) {
-            return objection(Clause.NO_POSITION, "my wal position is not known", "at an unknown position");
+            return objection(Clause.NO_POSITION, "my WAL position is unknown", "at an unknown WAL position");
         }
         if (candidate.timeline().isEmpty()) {
             return objection(Clause.NO_TIMELINE, "Can not figure out my timeline", "on an unknown timeline");
         }
         Timeline own = candidate.timeline().get();
-        // Promoted here, it would begin a timeline that exists already, with other contents.
+        // If this node were promoted, it would start a timeline whose number is already in use for different WAL.
         return cluster.timeline()
                 .filter(last -> own.isBefore(last) && !isSynchronous(candidate, cluster, settings))
                 .flatMap(last -> objection(
                         Clause.OLD_TIMELINE,
-                        ("My timeline %s is behind last known cluster timeline %s; if no node that has it will ever come back,"
-                                        + " delete the history key, and what was written there is lost")
+                        ("My timeline %s is behind last known cluster timeline %s; if all nodes on that timeline are lost for good,"
+                                        + " delete the /history key, which discards the commits made on that timeline")
                                 .formatted(own, last),
                         "on timeline %s, behind the cluster's timeline %s".formatted(own, last)));
     }
 
-    /** Refuses a node that is more than maximum_lag_on_failover behind and not in the key sync. A manual failover skips this clause. */
-    public static Optional<Objection> lagging(Candidate candidate, ClusterView cluster, Settings settings) {
+    /** Refuses a node outside the /sync key that exceeds maximum_lag_on_failover. A manual failover skips this. */
+    public static Optional<Objection> checkLag(Candidate candidate, ClusterView cluster, Settings settings) {
         long lag = lag(candidate, cluster);
-        long most = settings.maximumLagOnFailover();
-        return lag <= most || isSynchronous(candidate, cluster, settings)
+        long maxLag = settings.maximumLagOnFailover();
+        return lag <= maxLag || isSynchronous(candidate, cluster, settings)
                 ? Optional.empty()
                 : objection(
                         Clause.LAGGING,
                         "My wal position exceeds maximum replication lag: %d bytes behind the last leader, maximum_lag_on_failover is %d"
-                                .formatted(lag, most),
-                        "%d bytes behind, and maximum_lag_on_failover is %d".formatted(lag, most));
+                                .formatted(lag, maxLag),
+                        "%d bytes behind, and maximum_lag_on_failover is %d".formatted(lag, maxLag));
     }
 
-    /** How many bytes it lacks of what the last leader published. */
     public static long lag(Candidate candidate, ClusterView cluster) {
         return cluster.optime()
                 .map(candidate.position().orElse(Lsn.ZERO)::behind)
                 .orElse(0L);
     }
 
-    private static Optional<Objection> objection(Clause clause, String byItself, String ofMember) {
-        return Optional.of(new Objection(clause, byItself, ofMember));
+    private static Optional<Objection> objection(Clause clause, String ownMessage, String memberPhrase) {
+        return Optional.of(new Objection(clause, ownMessage, memberPhrase));
     }
 }

@@ -13,17 +13,15 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 
 /**
- * Signs that a former primary may still write, or may come back with WAL that others lack. Each is the reason to wait, or empty.
- *
- * <p>As a rule the leader key and the member key of a node hang on one lease and end together, and its guard has ended PostgreSQL by then.
- * The cases here are those in which only the leader key is gone.
+ * Detects a former primary that may still accept writes or return with newer WAL; each check returns the reason to
+ * delay the election. Normally a node's leader key and member key expire together, after its guard process has killed
+ * PostgreSQL. These checks cover the cases in which only the leader key is gone.
  */
 public final class FormerPrimary {
 
     private FormerPrimary() {}
 
-    /** A member answers that it is a primary. */
-    public static Optional<String> isAlive(Situation s) {
+    public static Optional<String> checkStillPrimary(Situation s) {
         return s.node().peers().answers().stream()
                 .filter(PeerAnswer::writable)
                 .findFirst()
@@ -31,11 +29,11 @@ public final class FormerPrimary {
     }
 
     /**
-     * A member does not answer, and by its record it is a primary or was about to be one. Example: a person deletes the leader key of n1,
-     * whose agent hangs. n1 writes until its guard's deadline, and its member key is there until then.
+     * Delays the election while an unreachable member's key says that it is, or is becoming, a primary. If its agent
+     * hangs and an operator deletes the leader key, its PostgreSQL may accept writes until that member key expires.
      */
-    public static Optional<String> isSilent(Situation s) {
-        Set<NodeName> heard = s.node().peers().answers().stream()
+    public static Optional<String> checkUnreachable(Situation s) {
+        Set<NodeName> responded = s.node().peers().answers().stream()
                 .filter(a -> a.reachable() || a.down())
                 .map(PeerAnswer::name)
                 .collect(Collectors.toSet());
@@ -46,77 +44,82 @@ public final class FormerPrimary {
                 .filter(MemberView::mayBecomePrimary)
                 .findFirst()
                 .map(m ->
-                        "%s was about to be promoted: not racing before it says what became of that, or its lease is over"
+                        "%s was about to be promoted: delaying the election until it reports the outcome or its lease expires"
                                 .formatted(m.name()));
         if (promoted.isPresent()) {
             return promoted;
         }
         return others.stream()
-                .filter(m -> !heard.contains(m.name()))
-                .filter(m -> m.saysPrimary() && !m.saysDown() && !handsOver(m) || mayHaveBeenPromoted(s, m))
+                .filter(m -> !responded.contains(m.name()))
+                .filter(m ->
+                        m.reportsPrimary() && !m.reportsDown() && !isStoppingPatroni(m) || mayHaveBeenPromoted(s, m))
                 .findFirst()
                 .map(m ->
-                        "not racing: %s was primary or last leader and does not answer; waiting for its lease to expire"
+                        "delaying the election: %s was primary or last leader and does not respond; waiting for its lease to expire"
                                 .formatted(m.name()));
     }
 
-    /** A Patroni gives up the key when all is written, and calls itself a primary until its postmaster has ended. */
-    private static boolean handsOver(MemberView member) {
-        return !member.isOfThisProgram() && member.state().equals("stopping");
+    /** A stopping Patroni node still reports "primary", but writes no more WAL after releasing the leader key. */
+    private static boolean isStoppingPatroni(MemberView member) {
+        return !member.runsPgregent() && member.state().equals("stopping");
     }
 
-    /** It had the leader key, and may have become primary after it wrote its member key. One lease later that is over. */
+    /** For one ttl, assume that the last leader may have been promoted after it last wrote its member key. */
     private static boolean mayHaveBeenPromoted(Situation s, MemberView member) {
-        return s.memory().store().lastLeader().equals(Optional.of(member.name()))
-                && !member.saysDown()
+        return s.memory().dcs().lastLeader().equals(Optional.of(member.name()))
+                && !member.reportsDown()
                 && !member.state().equals("stopping")
                 && leaderlessFor(s).compareTo(s.settings().ttl()) < 0;
     }
 
-    /** A Patroni that hands over gives up the key first, and writes a moment later that it is no primary any more. */
-    static Duration untilItMayHaveSaidMore(Situation s) {
+    /** Returns the poll interval. It is short at first: Patroni reports "primary" briefly after a switchover. */
+    static Duration recheckDelay(Situation s) {
         return leaderlessFor(s).compareTo(Race.SOON.multipliedBy(2)) < 0 ? Duration.ofMillis(200) : Race.SOON;
     }
 
     static Duration leaderlessFor(Situation s) {
-        return s.now().since(s.memory().store().leaderlessSince().orElse(s.now().monotonicNanos()));
+        return s.now().since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()));
     }
 
     /**
-     * The store has lost its data, and with it who led. That node may write for as long as its lease would have lasted, and its agent, which
-     * would say so, may be gone.
+     * Delays the election after the DCS has lost its data, including the name of the leader. That leader may accept
+     * writes until its lease would have expired, and its agent may no longer be running to report this.
      */
-    static Optional<String> isForgottenByTheStore(Situation s) {
+    static Optional<String> checkDcsDataLoss(Situation s) {
         if (s.cluster().status().isPresent()) {
             return Optional.empty();
         }
-        Optional<String> outside = isInAnotherStore(s);
+        Optional<String> outside = checkOtherDcs(s);
         Duration left = s.settings().ttl().minus(leaderlessFor(s));
-        boolean waited = s.memory().store().ledWithoutStatus() || left.isZero() || left.isNegative();
+        boolean waited = s.memory().dcs().ledWithoutStatus() || left.isZero() || left.isNegative();
         return outside.isPresent() || waited
                 ? outside
                 : Optional.of(
-                        "no status key tells of a former one: not racing before a lease of it would be over, %d s more"
+                        "the DCS has no /status key and may have lost its data: delaying the election for %d s, until a former leader's lease would have expired"
                                 .formatted(left.toSeconds()));
     }
 
-    /** Example: n3 streams from n2, and n2 from n1, which leads in another store. Only n2's record tells n3 of n1. */
-    public static Optional<String> isInAnotherStore(Situation s) {
+    /**
+     * Detects a member that follows a primary outside this DCS. Example: n3 streams from n2, and n2 from n1, which is
+     * the leader in another DCS. n3 learns of n1 only from the member key of n2.
+     */
+    public static Optional<String> checkOtherDcs(Situation s) {
         return s.cluster().members().stream()
                 .filter(MemberView::followsOutside)
                 .findFirst()
-                .map(m -> "%s follows %s, which is there and no member in this store"
+                .map(m -> "%s follows %s, which is running but is not a member in this DCS"
                         .formatted(m.name(), m.fields().get(MemberView.OUTSIDE)));
     }
 
     /**
-     * All nodes or the store were down, and this node is back early. The former leader may be back in a moment, with the WAL it wrote last.
+     * Delays the election after an outage of the DCS or a start of this agent. The former leader may be about to
+     * return, and may have WAL that this node lacks.
      */
     static Optional<String> mayComeBack(Situation s) {
-        return s.memory().store().lastLeader().isPresent() ? mayReturnAfterAnOutage(s) : afterTheStart(s);
+        return s.memory().dcs().lastLeader().isPresent() ? mayReturnAfterAnOutage(s) : mayReturnAfterAgentStart(s);
     }
 
-    private static Optional<String> afterTheStart(Situation s) {
+    private static Optional<String> mayReturnAfterAgentStart(Situation s) {
         Duration up = s.now().since(s.memory().startedNanos());
         Duration left = s.settings().ttl().minus(up);
         return s.memory()
@@ -125,35 +128,36 @@ public final class FormerPrimary {
                 .filter(name -> !name.equals(s.me()) && !left.isNegative())
                 .filter(name ->
                         s.cluster().member(name).map(m -> !m.isRunning()).orElse(true))
-                .map(name -> "this agent has just begun: giving %s, that was followed before, %d s to come back"
-                        .formatted(name, left.toSeconds()));
+                .map(name ->
+                        "this agent has just started: delaying the election so that the former upstream %s can return (%d s left)"
+                                .formatted(name, left.toSeconds()));
     }
 
     /**
-     * All leases have ended, and with them the members' keys. Example: in pause n1 is primary and needs no lease. Then the store is away for long, and
-     * the pause ends. Only n1 itself can tell that it still writes.
+     * Waits for the former leader after a DCS outage in which all member keys expired. If the cluster was paused, that
+     * node needed no lease to stay primary, and only it can report that it still accepts writes.
      */
     static Optional<String> mayReturnAfterAnOutage(Situation s) {
-        // By then every agent that lives has woken up, or has given up a call that hung, and has read the DCS again.
+        // Wait long enough for every running agent to finish its sleep or DCS call and to read the DCS again.
         Duration enough = Collections.max(
                         List.of(s.settings().loopWait(), s.settings().retryTimeout()))
                 .plusSeconds(2);
         boolean justBack = s.memory()
-                .store()
+                .dcs()
                 .backNanos()
                 .map(back -> s.now().since(back).compareTo(enough) <= 0)
                 .orElse(false);
         return s.memory()
-                .store()
+                .dcs()
                 .lastLeader()
                 .filter(name -> justBack
                         && !name.equals(s.me())
                         && s.cluster().member(name).flatMap(MemberView::leaseId).isEmpty())
-                .map(name -> "the store was away until a moment ago: giving %s, that led before, time to come back"
+                .map(name -> "the DCS has just become reachable again: waiting for the former leader %s to return"
                         .formatted(name));
     }
 
-    /** {@code primary_race_backoff}: wait for the last WAL of a primary that lost only its key. */
+    /** Implements primary_race_backoff: waits for the last WAL of a primary that has lost only its leader key. */
     static Optional<String> stillSendsWal(Situation s) {
         Duration backoff = s.settings().primaryRaceBackoff();
         Duration passed = leaderlessFor(s);
@@ -167,7 +171,7 @@ public final class FormerPrimary {
         boolean firstLoop = passed.compareTo(s.settings().loopWait()) < 0;
         return passed.compareTo(backoff) < 0
                         && received.isPresent()
-                        && s.order().isEmpty()
+                        && s.dueRequest().isEmpty()
                         && (firstLoop || moved)
                 ? Optional.of("My (%s) wal position moved since last heart beat loop, %d seconds until leader race"
                         .formatted(s.me(), backoff.minus(passed).toSeconds()))

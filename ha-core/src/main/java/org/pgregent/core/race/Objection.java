@@ -1,32 +1,26 @@
 package org.pgregent.core.race;
 
 /**
- * Why a node may not lead.
- *
- * @param byItself as the node says it of itself in its log; monitoring looks for some of these sentences
- * @param ofMember as another one says it: "member n2 is …"
+ * The reason why a node is not eligible to be the leader. The node itself logs {@code ownMessage}, which monitoring
+ * tools may search for; other nodes use {@code memberPhrase} to complete "member n2 is …".
  */
-public record Objection(Clause clause, String byItself, String ofMember) {
+public record Objection(Clause clause, String ownMessage, String memberPhrase) {
 
-    /** The reasons, in the order in which they are looked for. */
+    /** The reasons, in the order in which they are checked. */
     public enum Clause {
-        /** Its agent does not answer. */
         NOT_REACHABLE,
-        /** It has the tag {@code nofailover}, or {@code failover_priority: 0}. */
+        /** The node has the tag {@code nofailover}, or {@code failover_priority: 0}. */
         NOT_ALLOWED,
-        /** No guard could stop its PostgreSQL if its agent died. */
+        /** The node has no guard that would stop PostgreSQL if the agent died. */
         NO_GUARD,
-        /** Synchronous mode: it is not in the key sync, so it may lack acknowledged commits. */
+        /** In synchronous mode, the node is not in the /sync key, so it may lack acknowledged commits. */
         NOT_SYNCHRONOUS,
-        /** Synchronous mode: its data was copied anew, and may lack commits that it had confirmed. */
+        /** In synchronous mode, the node was cloned again and may lack commits that it had confirmed before. */
         FRESH_COPY,
-        /** It cannot tell how far its WAL goes. */
         NO_POSITION,
-        /** It cannot tell its timeline. */
         NO_TIMELINE,
-        /** The cluster went on with a later timeline: what this node has is the past. */
         OLD_TIMELINE,
-        /** It lacks more than {@code maximum_lag_on_failover} of what the last leader published. */
+        /** The node is more than {@code maximum_lag_on_failover} behind the last leader's published position. */
         LAGGING
     }
 }

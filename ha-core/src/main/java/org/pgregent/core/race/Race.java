@@ -15,9 +15,8 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Timeline;
 
 /**
- * Whether this node may take the leader key, and whether it may keep it for its promotion. Each case is a list of questions; the first one
- * with an answer decides. Example: n1 led and is gone. n2 and n3 ask each other how far they are. n2 has more WAL, so n3 loses, n2 wins and
- * creates the leader key. Before n2 is promoted, the race is judged once more, on answers that are at most 2 s old.
+ * The leader election: decides whether this node may acquire the leader key, and then, on responses at most 2 s old,
+ * whether it may be promoted. Each method runs a list of checks, and the first verdict decides.
  */
 public final class Race {
 
@@ -25,100 +24,100 @@ public final class Race {
 
     private Race() {}
 
-    /** No node leads, and none was named by hand. */
-    public static Verdict election(Situation s) {
-        return first(
+    /** Evaluates an automatic election: there is no leader, and no operator has named a candidate. */
+    public static Verdict evaluate(Situation s) {
+        return firstVerdict(
                 () -> lost(Eligibility.objection(me(s), s.cluster(), s.settings())),
-                () -> wait(FormerPrimary.isForgottenByTheStore(s), SOON),
+                () -> wait(FormerPrimary.checkDcsDataLoss(s), SOON),
                 () -> wait(FormerPrimary.mayComeBack(s), SOON),
                 () -> wait(FormerPrimary.stillSendsWal(s), SOON),
-                () -> unanswered(s, leaderlessSince(s), Duration.ofMillis(200)),
-                () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)),
-                () -> lostTo(better(s, name -> false)),
-                () -> lostTo(Votes.lacking(s)));
+                () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(200)),
+                () -> wait(FormerPrimary.checkUnreachable(s), FormerPrimary.recheckDelay(s)),
+                () -> lostTo(reasonToYield(s, name -> false)),
+                () -> lostTo(Votes.checkQuorum(s)));
     }
 
-    /** No node leads, and a person ordered a switchover or failover. Every node asks this, also the candidate that the order names. */
-    public static Verdict byOrder(Situation s) {
-        return first(
-                () -> lost(Eligibility.misplaced(me(s), s.cluster(), s.settings())),
-                () -> wait(FormerPrimary.isForgottenByTheStore(s), SOON),
+    /** Evaluates the election for a requested switchover or failover, on every node including the candidate. */
+    public static Verdict evaluateRequest(Situation s) {
+        return firstVerdict(
+                () -> lost(Eligibility.checkTimeline(me(s), s.cluster(), s.settings())),
+                () -> wait(FormerPrimary.checkDcsDataLoss(s), SOON),
                 () -> wait(FormerPrimary.mayReturnAfterAnOutage(s), SOON),
-                () -> unanswered(s, leaderlessSince(s), Duration.ofMillis(100)),
-                () -> lostTo(FormerPrimary.isAlive(s)),
-                () -> wait(FormerPrimary.isSilent(s), FormerPrimary.untilItMayHaveSaidMore(s)),
-                () -> s.isForcedToLead() ? Optional.empty() : mayLackCommits(s));
+                () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(100)),
+                () -> lostTo(FormerPrimary.checkStillPrimary(s)),
+                () -> wait(FormerPrimary.checkUnreachable(s), FormerPrimary.recheckDelay(s)),
+                () -> s.isFailoverCandidate() ? Optional.empty() : mayLackCommits(s));
     }
 
     /**
-     * This node has the leader key and is about to put its name into the key sync. Votes count only if they were given since it has the
-     * leader key: before that, another primary may have acknowledged more.
+     * Checks whether this node may write itself into the /sync key as leader. Only votes received after it acquired the
+     * leader key count, because until then another primary may have acknowledged more commits.
      */
-    public static Verdict beforeClaim(Situation s) {
+    public static Verdict checkBeforeSyncClaim(Situation s) {
         long since = s.memory().sync().leadsSince().orElseThrow();
-        return first(
-                () -> Votes.needed(s) > 0 ? unanswered(s, since, Duration.ofMillis(100)) : Optional.empty(),
+        return firstVerdict(
+                () -> Votes.needed(s) > 0 ? requireResponses(s, since, Duration.ofMillis(100)) : Optional.empty(),
                 () -> mayLackCommits(s));
     }
 
     private static Optional<Verdict> mayLackCommits(Situation s) {
-        return lost(Eligibility.asynchronous(me(s), s.cluster(), s.settings())).or(() -> lostTo(Votes.lacking(s)));
+        return lost(Eligibility.checkSynchronous(me(s), s.cluster(), s.settings()))
+                .or(() -> lostTo(Votes.checkQuorum(s)));
     }
 
     /**
-     * This node has the leader key and is about to be promoted. It may have slept since the race, and another node may have led and gone.
-     *
-     * @param except a node that handed over: its position does not count, but that it is a primary does
+     * Repeats the election just before the promotion, because this node may have been suspended while another led.
+     * {@code except} matches a switchover's former leader, whose WAL position is ignored unless it is still primary.
      */
-    public static Verdict again(Situation s, Predicate<NodeName> except) {
-        return first(
+    public static Verdict recheck(Situation s, Predicate<NodeName> except) {
+        return firstVerdict(
                 () -> lost(Eligibility.objection(me(s), s.cluster(), s.settings())),
-                () -> unanswered(s, s.memory().startedNanos(), Duration.ofMillis(200)),
-                () -> lostTo(FormerPrimary.isSilent(s)),
-                () -> lostTo(better(s, except)));
+                () -> requireResponses(s, s.memory().startedNanos(), Duration.ofMillis(200)),
+                () -> lostTo(FormerPrimary.checkUnreachable(s)),
+                () -> lostTo(reasonToYield(s, except)));
     }
 
-    /** The same for a node that a person named: others may have more WAL than it. */
-    public static Verdict againByOrder(Situation s) {
-        Optional<Verdict> misplaced = lost(Eligibility.misplaced(me(s), s.cluster(), s.settings()));
-        return misplaced.orElseGet(() -> noPrimary(s));
+    /** Repeats the checks before promoting a candidate named by an operator. Other nodes may have more WAL. */
+    public static Verdict recheckRequest(Situation s) {
+        Optional<Verdict> misplaced = lost(Eligibility.checkTimeline(me(s), s.cluster(), s.settings()));
+        return misplaced.orElseGet(() -> checkNoOtherPrimary(s));
     }
 
-    /** After a restart PostgreSQL reports less WAL than it has, so this only checks that no other node is primary. */
-    public static Verdict noPrimary(Situation s) {
-        return first(
-                () -> unanswered(s, s.memory().startedNanos(), Duration.ofMillis(200)),
-                () -> lostTo(FormerPrimary.isAlive(s)),
-                () -> lostTo(FormerPrimary.isSilent(s)));
+    /** Checks only that no other primary runs. LSNs are not compared: a restarted standby's LSN is too low. */
+    public static Verdict checkNoOtherPrimary(Situation s) {
+        return firstVerdict(
+                () -> requireResponses(s, s.memory().startedNanos(), Duration.ofMillis(200)),
+                () -> lostTo(FormerPrimary.checkStillPrimary(s)),
+                () -> lostTo(FormerPrimary.checkUnreachable(s)));
     }
 
-    /** This node leads and considers stepping down. It has lost if another member would win the election that follows. */
-    public static Verdict successor(Situation s) {
+    /** Returns {@link Verdict.Lost} if another member would win the election after this leader stepped down. */
+    public static Verdict checkForSuccessor(Situation s) {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
-        // A primary that hangs is killed first. If its vote is then missing, it is started again instead of being
-        // replaced.
+        // A hanging primary is killed when it steps down, so it cannot vote in the quorum election that follows.
+        // Without enough other votes, no standby could win, and this node would only be restarted.
         boolean mayVote = s.postgres().standbySignal() || s.postgres().runsAsPrimary();
-        return first(
+        return firstVerdict(
                 () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
                         .filter(answer -> others(s).contains(answer.name()) && !answer.writable())
                         .filter(answer -> Eligibility.objection(Candidate.of(answer), s.cluster(), s.settings())
                                 .isEmpty())
                         .filter(answer -> Votes.wouldElect(s, answer, mayVote))
                         .findFirst()
-                        .map(answer -> answer.name() + " can lead")),
-                () -> unanswered(s, since, Duration.ofMillis(200)));
+                        .map(answer -> answer.name() + " can become the leader")),
+                () -> requireResponses(s, since, Duration.ofMillis(200)));
     }
 
-    /** Whether the members' answers show that this one has every synchronous commit; true in asynchronous mode. */
+    /** Returns whether the member is known to have every synchronous commit; true in asynchronous mode. */
     public static boolean hasAllCommits(Situation s, PeerAnswer member) {
         return s.sync().isEmpty()
                 || s.syncAdmits(member.name()) && !member.abstains() && Votes.wouldElect(s, member, false);
     }
 
     @SafeVarargs
-    private static Verdict first(Supplier<Optional<Verdict>>... questions) {
-        for (Supplier<Optional<Verdict>> question : questions) {
-            Optional<Verdict> answer = question.get();
+    private static Verdict firstVerdict(Supplier<Optional<Verdict>>... checks) {
+        for (Supplier<Optional<Verdict>> check : checks) {
+            Optional<Verdict> answer = check.get();
             if (answer.isPresent()) {
                 return answer.get();
             }
@@ -131,7 +130,7 @@ public final class Race {
     }
 
     private static Optional<Verdict> lost(Optional<Objection> objection) {
-        return objection.map(o -> new Verdict.Lost(o.byItself()));
+        return objection.map(o -> new Verdict.Lost(o.ownMessage()));
     }
 
     private static Optional<Verdict> lostTo(Optional<String> reason) {
@@ -143,12 +142,10 @@ public final class Race {
     }
 
     private static long leaderlessSince(Situation s) {
-        return s.memory().store().leaderlessSince().orElse(s.now().monotonicNanos());
+        return s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
     }
 
-    // --- the members' answers -------------------------------------------------------------------------------------
-
-    /** All members with a REST interface. Also those that may not lead themselves: one of them may be the primary. */
+    /** Returns all other members with a REST API URL, even ineligible ones, since any may be the primary. */
     public static List<NodeName> others(Situation s) {
         return s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me()) && m.apiUrl().isPresent())
@@ -156,44 +153,47 @@ public final class Race {
                 .toList();
     }
 
-    /** Each of them must have been asked after that moment and at most 2 s ago. That it could not be reached is an answer, too. */
-    private static Optional<Verdict> unanswered(Situation s, long since, Duration atMost) {
+    /**
+     * Defers the verdict until all other members have been queried after {@code since} and at most 2 s ago. A failed
+     * connection counts as a response.
+     */
+    private static Optional<Verdict> requireResponses(Situation s, long since, Duration atMost) {
         List<NodeName> others = others(s);
-        Set<NodeName> heard =
+        Set<NodeName> responded =
                 s.node().peers().answers().stream().map(PeerAnswer::name).collect(Collectors.toSet());
-        if (others.isEmpty() || s.node().peers().countFor(since, s.now()) && heard.containsAll(others)) {
+        if (others.isEmpty() || s.node().peers().areFresh(since, s.now()) && responded.containsAll(others)) {
             return Optional.empty();
         }
         return Optional.of(
                 s.node().peers().pending()
-                        ? new Verdict.Wait("waiting for the members' answers", atMost)
-                        : new Verdict.Ask(others));
+                        ? new Verdict.Wait("waiting for the other members' answers to the status query", atMost)
+                        : new Verdict.QueryMembers(others));
     }
 
-    private static Optional<String> better(Situation s, Predicate<NodeName> except) {
+    private static Optional<String> reasonToYield(Situation s, Predicate<NodeName> except) {
         List<NodeName> others = others(s);
         return s.node().peers().answers().stream()
                 .filter(a -> others.contains(a.name()) && !(except.test(a.name()) && !a.writable()))
-                .map(a -> better(s, a))
+                .map(a -> reasonToYield(s, a))
                 .flatMap(Optional::stream)
                 .findFirst();
     }
 
     /**
-     * Whether this node stands back if that member is ahead. In synchronous mode only for voters. The leader in the key sync needs
-     * no votes, so it stands back only if the other one can get them: its own disk may have been set back to a snapshot.
+     * Returns whether this node loses the election to the peer if the peer has more WAL. In synchronous mode, the peer
+     * must be a standby in the /sync key. If that key names this node as leader, it loses only if enough standbys are
+     * reachable to elect the peer; it can be behind them if it was restored from a snapshot.
      */
     public static boolean isRival(Situation s, PeerAnswer peer) {
-        return Eligibility.unavailable(Candidate.of(peer)).isEmpty()
+        return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()
                 && s.sync()
                         .map(sync -> sync.isVoter(peer.name())
                                 && !peer.abstains()
-                                && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.canBeHad(s, sync)))
+                                && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.isQuorumReachable(s, sync)))
                         .orElse(true);
     }
 
-    /** Why this member should rather lead than this node, if it should. */
-    public static Optional<String> better(Situation s, PeerAnswer peer) {
+    public static Optional<String> reasonToYield(Situation s, PeerAnswer peer) {
         if (peer.reachable() && peer.writable()) {
             return Optional.of("Primary (%s) is still alive".formatted(peer.name()));
         }
@@ -214,8 +214,8 @@ public final class Race {
                 && !theirPosition.isZero()
                 && theirPosition.equals(myPosition)
                 && peer.tags().failoverPriority() > s.node().tags().failoverPriority()
-                // It had the key and gave it up, perhaps because its pre_promote fails each time.
-                && !s.memory().store().lastLeader().equals(Optional.of(peer.name()));
+                // Do not yield to the last leader's priority: it released the leader key and may fail again.
+                && !s.memory().dcs().lastLeader().equals(Optional.of(peer.name()));
         return preferred
                 ? Optional.of("%s has equally tolerable WAL position and priority %d, while this node has priority %d"
                         .formatted(

@@ -2,7 +2,7 @@ package org.pgregent.core.race;
 
 import java.util.List;
 import java.util.Optional;
-import org.pgregent.core.decide.PromotionMemory.Place;
+import org.pgregent.core.decide.PromotionMemory.WalEnd;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
@@ -10,8 +10,9 @@ import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 
 /**
- * Quorum commit. Example: n1 waited for one of n2 and n3, and died. n2 may lead only if n3 answers that it is not ahead, because
- * each of them may be the only one with the last commit. The quorum in the key sync counts, whatever mode is configured by now.
+ * Counts the votes that a candidate needs under quorum commit. Example: n1 waited for either n2 or n3 to confirm each
+ * commit, and failed. Either may be the only node with the last commit, so n2 may be promoted only if n3 reports that
+ * it is not ahead. The quorum in the /sync key applies, even if the configured mode has changed since.
  */
 final class Votes {
 
@@ -23,26 +24,28 @@ final class Votes {
                 .orElse(0);
     }
 
-    /** In quorum mode Patroni promotes before it writes the key sync, so the leader named there may lack commits. */
+    /**
+     * Returns whether a Patroni node was promoted after this one. In quorum mode, Patroni promotes before it updates
+     * the /sync key, so this node may lack commits, and needs votes, even if the key names it as leader.
+     */
     private static boolean patroniLedSince(Situation s) {
         Optional<Timeline> ours =
                 s.cluster().status().flatMap(status -> status.value().timeline());
-        return s.behindTheClusterTimeline() && !ours.equals(s.cluster().lastTimelineTaken());
+        return s.behindTheClusterTimeline() && !ours.equals(s.cluster().highestReservedTimeline());
     }
 
-    /** Enough voters answer to elect one of them, together with this node. */
-    static boolean canBeHad(Situation s, SyncView sync) {
+    /** Returns whether enough standbys in the /sync key respond for one of them to win a quorum election. */
+    static boolean isQuorumReachable(Situation s, SyncView sync) {
         long voters = s.node().peers().answers().stream()
                 .filter(answer -> sync.isVoter(answer.name()) && answer.reachable() && !answer.abstains())
                 .count();
         return voters >= sync.quorum();
     }
 
-    /** Why the members' answers are not enough; empty if they are. */
-    static Optional<String> lacking(Situation s) {
+    static Optional<String> checkQuorum(Situation s) {
         List<NodeName> votes = s.node().peers().answers().stream()
                 .filter(answer ->
-                        Race.others(s).contains(answer.name()) && isComparable(s) && isVote(s, answer, s.place()))
+                        Race.others(s).contains(answer.name()) && isComparable(s) && isVote(s, answer, s.walEnd()))
                 .map(PeerAnswer::name)
                 .toList();
         return s.sync()
@@ -52,19 +55,20 @@ final class Votes {
     }
 
     /**
-     * A node outside of the {@code /sync} key may be on a timeline that the cluster has not known since the DCS lost its data. Its
-     * position then looks later than that of the voters, although it lacks their commits.
+     * Returns whether this node's WAL position can be compared with those of the standbys in the /sync key. If this
+     * node is not in that key and the DCS has no matching record of its timeline, it may appear to be ahead although it
+     * lacks their commits. It then gets no votes.
      */
     private static boolean isComparable(Situation s) {
-        boolean unrecorded = s.place()
-                .flatMap(mine -> s.cluster().lastTimelineTaken().filter(last -> last.isBefore(mine.timeline())))
+        boolean unrecorded = s.walEnd()
+                .flatMap(mine -> s.cluster().highestReservedTimeline().filter(last -> last.isBefore(mine.timeline())))
                 .isPresent();
-        return s.syncAdmits(s.me()) || !unrecorded && s.switchPointOfTwin().isEmpty();
+        return s.syncAdmits(s.me()) || !unrecorded && s.conflictingSwitchPoint().isEmpty();
     }
 
-    /** Whether that member would get its votes if this leader released the key. */
+    /** Returns whether the candidate would get enough votes if this leader released the leader key. */
     static boolean wouldElect(Situation s, PeerAnswer candidate, boolean leaderVotes) {
-        Optional<Place> place = Place.of(candidate.timeline(), candidate.position());
+        Optional<WalEnd> place = WalEnd.of(candidate.timeline(), candidate.position());
         long votes = s.node().peers().answers().stream()
                 .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, place))
                 .count();
@@ -73,17 +77,17 @@ final class Votes {
                 >= s.sync().map(sync -> sync.votesNeededBy(candidate.name())).orElse(0);
     }
 
-    private static boolean isVote(Situation s, PeerAnswer answer, Optional<Place> candidate) {
+    private static boolean isVote(Situation s, PeerAnswer answer, Optional<WalEnd> candidate) {
         return s.syncAdmits(answer.name())
                 && !answer.writable()
                 && !answer.abstains()
-                && Place.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
+                && WalEnd.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
                         .flatMap(theirs -> candidate.filter(place -> !theirs.isAheadOf(place)))
                         .isPresent();
     }
 
     static String remedy(SyncView sync) {
-        return ", so I may lack acknowledged commits. Start the members of the key sync (%s), or accept the loss: regentctl failover"
+        return ", so I may lack acknowledged commits. Start the members in the /sync key (%s), or run 'regentctl failover' to accept the loss"
                 .formatted(sync);
     }
 }

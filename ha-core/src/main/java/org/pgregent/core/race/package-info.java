@@ -1,4 +1,4 @@
-/** May this node lead? One list of reasons against it, and one race, for all who ask. */
+/** The eligibility checks and the leader election. Internal API. */
 @NullMarked
 package org.pgregent.core.race;
 

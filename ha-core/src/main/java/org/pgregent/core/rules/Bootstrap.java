@@ -4,9 +4,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.DcsMemory;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.decide.StoreMemory;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView.DataDir;
@@ -14,14 +14,14 @@ import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Upstream;
 
-/** The data folder and the initialize key: a new cluster, or a new member. */
+/** The rules that bootstrap a new cluster or clone a new member, and that manage the initialize key. */
 final class Bootstrap {
 
     private static final Duration SOON = Duration.ofSeconds(1);
 
     private Bootstrap() {}
 
-    static boolean claimIsMine(Situation s) {
+    static boolean ownsInitializeKey(Situation s) {
         return s.node().claim().isPresent()
                 && s.cluster()
                         .initialize()
@@ -29,7 +29,7 @@ final class Bootstrap {
                         .orElse(false);
     }
 
-    /** The folder that initdb left is kept under another name, and another node may try. */
+    /** After a failed bootstrap, renames the data directory and frees the initialize key for another node. */
     static Optional<Decision> undo(Situation s) {
         if (s.memory().ending().isPresent()) {
             return s.then(
@@ -42,15 +42,15 @@ final class Bootstrap {
             return Optional.empty();
         }
         String why = "Failed to bootstrap cluster" + s.lastFailure(TaskKind.INITDB);
-        // Data that this agent did not make was put there by a person and stays.
+        // Rename only a data directory that this agent left unfinished; any other was put there by an operator.
         boolean mine = s.postgres().dataDir() == DataDir.UNFINISHED;
         if (mine && s.memory().failure(TaskKind.SET_ASIDE).isEmpty()) {
-            return s.start(new Action.SetAside(), why + "; setting the data folder aside");
+            return s.start(new Action.SetAside(), why + "; renaming the data directory");
         }
-        if (claimIsMine(s)) {
+        if (ownsInitializeKey(s)) {
             return s.then(
                     new Action.WithdrawInitialize(s.node().claim().get()),
-                    why + "; withdrawing the claim",
+                    why + "; deleting the initialize key",
                     s.memory().ending(why));
         }
         return s.cluster().reachable() ? s.then(new Action.End(1, why), why) : s.waitBecause(why);
@@ -61,10 +61,10 @@ final class Bootstrap {
         if (dir != DataDir.INVALID && dir != DataDir.INACCESSIBLE) {
             return Optional.empty();
         }
-        String what = s.postgres().trouble().map(t -> ": " + t).orElse("");
+        String what = s.postgres().error().map(t -> ": " + t).orElse("");
         String why = "data dir not accessible and currently leader";
         Optional<Decision> stepDown = s.iLead()
-                ? Successor.ifOneCanLead(s, () -> stillWriting(s, why)
+                ? Successor.ifOneCanLead(s, () -> stopIfWritable(s, why)
                         .or(() -> s.then(
                                 new Action.ReleaseLeadership(Optional.empty()),
                                 "released leader key voluntarily as " + why)))
@@ -79,21 +79,19 @@ final class Bootstrap {
                                 + what);
     }
 
-    /**
-     * The folder was moved or cannot be read any more, and its PostgreSQL may go on: it is stopped before another node may lead.
-     */
-    private static Optional<Decision> stillWriting(Situation s, String why) {
+    /** Stops a primary whose data directory was moved or is unreadable, before the leader key is released. */
+    private static Optional<Decision> stopIfWritable(Situation s, String why) {
         return s.paused() || !s.node().mayBeWritable()
                 ? Optional.empty()
                 : s.start(new Action.StopPostgres(true), "demoting self: " + why + s.lastFailure(TaskKind.STOP));
     }
 
     /**
-     * The node that wrote the empty initialize key has died, or its member key would say that it makes a cluster. If another one
-     * writes the key now, the delete fails, because it names the version.
+     * Deletes an empty initialize key whose writer has died: no member key has reported a bootstrap for one ttl. The
+     * delete is conditional on the key's version, so it fails if another node has just written the key.
      */
-    static Optional<Decision> idleClaim(Situation s) {
-        Optional<StoreMemory.IdleClaim> idle = s.memory().store().idleClaim();
+    static Optional<Decision> deleteAbandonedClaim(Situation s) {
+        Optional<DcsMemory.IdleClaim> idle = s.memory().dcs().idleClaim();
         if (idle.isEmpty() || !s.nobodyLeads()) {
             return Optional.empty();
         }
@@ -102,7 +100,7 @@ final class Bootstrap {
                 ? Optional.empty()
                 : s.then(
                         new Action.WithdrawInitialize(idle.get().version()),
-                        "no member has worked on the empty initialize key for %d s: deleting it"
+                        "the initialize key is empty and no member has been bootstrapping for %d s: deleting the key"
                                 .formatted(age.toSeconds()));
     }
 
@@ -118,30 +116,31 @@ final class Bootstrap {
         }
         if (s.iLead()) {
             String why = "data dir empty and currently leader";
-            return stillWriting(s, why)
+            return stopIfWritable(s, why)
                     .or(() -> s.then(
                             new Action.ReleaseLeadership(Optional.empty()),
                             "released leader key voluntarily as " + why));
         }
-        if (claimIsMine(s)) {
+        if (ownsInitializeKey(s)) {
             return s.start(new Action.InitDb(), "trying to bootstrap a new cluster");
         }
         return s.anotherLeads()
-                ? cloneFromSomebody(s)
-                : RequiredWatchdog.noNewCluster(s).or(() -> makeTheCluster(s));
+                ? cloneFromMember(s)
+                : RequiredWatchdog.preventBootstrap(s).or(() -> bootstrapCluster(s));
     }
 
-    private static Optional<Decision> makeTheCluster(Situation s) {
+    private static Optional<Decision> bootstrapCluster(Situation s) {
         String waiting = "waiting for leader to bootstrap";
         if (s.postgres().dataDir() == DataDir.INTERRUPTED) {
             return s.waitBecause(
-                    waiting + s.postgres().trouble().map(t -> ": " + t).orElse(""));
+                    waiting + s.postgres().error().map(t -> ": " + t).orElse(""));
         }
         if (s.cluster().initialize().isPresent()) {
-            return cloneFromNobody(s).or(() -> s.waitBecause(waiting, SOON));
+            return cloneWithoutLeader(s).or(() -> s.waitBecause(waiting, SOON));
         }
         if (s.node().bootstrap() == NodeView.Bootstrap.NONE) {
-            return s.waitBecause(waiting + "; this node has no bootstrap section and never makes a cluster");
+            return s.waitBecause(waiting
+                    + "; this node cannot create a cluster, because its configuration has no bootstrap section");
         }
         if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
@@ -149,53 +148,51 @@ final class Bootstrap {
         if (!s.settings().unsupported().isEmpty()) {
             return s.waitBecause(
                     "not bootstrapping: " + String.join(", ", s.settings().unsupported())
-                            + " in bootstrap.dcs cannot be honoured by this version");
+                            + " in bootstrap.dcs is not supported by this version");
         }
         if (s.cluster().status().isPresent() || s.cluster().history().isPresent()) {
             return s.waitBecause(
-                    "the store tells of a cluster that was here, though not of its identifier: waiting for a member with its data. If"
-                            + " there is none, remove what is left of it: regentctl remove");
+                    "the DCS has keys of an earlier cluster, but no initialize key: waiting for a member that has its data. If"
+                            + " there is none, delete the remaining keys with 'regentctl remove'");
         }
-        if (s.memory().store().system().isPresent()) {
+        if (s.memory().dcs().system().isPresent()) {
             return s.waitBecause(
-                    "the store no longer knows cluster %s: waiting for a member with its data. Not making another one; start this agent again if that is wanted"
-                            .formatted(s.memory().store().system().get()));
+                    "cluster %s has disappeared from the DCS: waiting for a member that has its data. To bootstrap a new cluster instead, restart this agent"
+                            .formatted(s.memory().dcs().system().get()));
         }
         Optional<MemberView> withData = s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me()) && m.hasData())
                 .findFirst();
         if (withData.isPresent()) {
-            return s.waitBecause("waiting: %s has data of a cluster that the store does not know"
+            return s.waitBecause("not bootstrapping: %s has data of a cluster that is not registered in the DCS"
                     .formatted(withData.get().name()));
         }
-        if (s.memory().store().seenWithData().isPresent()) {
+        if (s.memory().dcs().seenWithData().isPresent()) {
             return s.waitBecause(
-                    "waiting: %s had data of a cluster that the store does not know, and is gone: start it."
-                                    .formatted(s.memory().store().seenWithData().get())
-                            + " Not making another cluster; start this agent again if that is wanted");
+                    "not bootstrapping: %s had data of a cluster that is not registered in the DCS, and is down; start that node."
+                                    .formatted(s.memory().dcs().seenWithData().get())
+                            + " To bootstrap a new cluster instead, restart this agent");
         }
         Duration up = s.now().since(s.memory().startedNanos());
         if (s.node().membership().here().isPresent()
                 && up.compareTo(s.settings().ttl()) < 0) {
             return s.waitBecause(
-                    "the store no longer knows cluster %s, which this node belonged to: waiting %d s for a member with its data before making"
+                    "this node's cluster %s has disappeared from the DCS: waiting %d s for a member that has its data before bootstrapping"
                                     .formatted(
                                             s.node().membership().here().get(),
                                             s.settings().ttl().minus(up).toSeconds())
                             + " a new one",
                     SOON);
         }
-        return s.then(new Action.ClaimInitialize(""), "racing for the initialize key");
+        return s.then(
+                new Action.ClaimInitialize(""), "trying to acquire the initialize key to bootstrap a new cluster");
     }
 
-    /**
-     * For methods that need no member, such as a restore from a backup. A leader may be back in a moment, so this waits for one
-     * ttl.
-     */
-    private static Optional<Decision> cloneFromNobody(Situation s) {
-        long leaderless = s.memory().store().leaderlessSince().orElse(s.now().monotonicNanos());
+    /** After one ttl without a leader, clones with a method that needs no source member, such as a restore. */
+    private static Optional<Decision> cloneWithoutLeader(Situation s) {
+        long leaderless = s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
         boolean possible =
-                ReplicaMethod.of(s.settings().postgres().dynamic()).stream().anyMatch(ReplicaMethod::needsNobody);
+                ReplicaMethod.of(s.settings().postgres().dynamic()).stream().anyMatch(ReplicaMethod::needsNoSource);
         return possible
                         && s.cluster().systemId().isPresent()
                         && s.now().since(leaderless).compareTo(s.settings().ttl()) > 0
@@ -205,26 +202,26 @@ final class Bootstrap {
                 : Optional.empty();
     }
 
-    private static Optional<Decision> cloneFromSomebody(Situation s) {
+    private static Optional<Decision> cloneFromMember(Situation s) {
         String leader = s.cluster().leader().orElseThrow().name().value();
         if (!s.leaderIsUp()) {
             return s.waitBecause("waiting for leader %s to be up before cloning".formatted(leader), SOON);
         }
         if (s.backingOff(TaskKind.CLONE)) {
-            return s.waitBecause("waiting before the next try to clone" + s.lastFailure(TaskKind.CLONE), SOON);
+            return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
         }
-        Optional<Upstream> replica = offeringReplica(s).flatMap(MemberView::asUpstream);
+        Optional<Upstream> replica = chooseCloneSource(s).flatMap(MemberView::asUpstream);
         if (replica.isPresent()) {
             return cloneFrom(s, replica.get(), "from replica '%s'");
         }
         return s.leaderMember()
                 .flatMap(MemberView::asUpstream)
                 .map(source -> cloneFrom(s, source, "from leader '%s'"))
-                .orElseGet(() -> s.waitBecause("leader %s does not say where to connect to".formatted(leader)));
+                .orElseGet(() ->
+                        s.waitBecause("cannot clone: leader %s has published no connection address".formatted(leader)));
     }
 
-    /** A replica with the tag clonefrom, by chance. */
-    static Optional<MemberView> offeringReplica(Situation s) {
+    static Optional<MemberView> chooseCloneSource(Situation s) {
         List<MemberView> sources = s.cluster().members().stream()
                 .filter(m -> m.tags().cloneFrom()
                         && m.isRunning()
@@ -237,8 +234,8 @@ final class Bootstrap {
                 : Optional.of(sources.get((int) Long.remainderUnsigned(s.now().seed(), sources.size())));
     }
 
-    private static Optional<Decision> cloneFrom(Situation s, Upstream source, String words) {
-        String from = words.formatted(source.name());
+    private static Optional<Decision> cloneFrom(Situation s, Upstream source, String format) {
+        String from = format.formatted(source.name());
         return s.start(new Action.Clone(Optional.of(source), from), "trying to bootstrap " + from);
     }
 
@@ -249,14 +246,14 @@ final class Bootstrap {
                 || !s.cluster().reachable()) {
             return Optional.empty();
         }
-        if (claimIsMine(s)) {
+        if (ownsInitializeKey(s)) {
             return s.postgres()
                     .systemId()
                     .flatMap(id -> s.then(
                             new Action.RecordInitialize(id, s.node().claim()),
-                            "initdb is done: recording the system identifier"));
+                            "initdb has finished: writing the system identifier to the initialize key"));
         }
-        // If a node has led since, this one has to win a race like any other.
+        // After initdb, take the leader key without an election only if no leader has written /status yet.
         boolean unled = s.cluster().status().isEmpty();
         boolean recorded = s.cluster().systemId().isPresent() && !s.systemIdMismatch();
         if (unled
@@ -264,7 +261,7 @@ final class Bootstrap {
                 && s.nobodyLeads()
                 && s.leaseHasTime()
                 && s.node().guard().allowsLeading()) {
-            return s.then(new Action.AcquireLeadership(), "initialized a new cluster: taking the lead");
+            return s.then(new Action.AcquireLeadership(), "initialized a new cluster: acquiring the leader key");
         }
         return Optional.empty();
     }

@@ -15,17 +15,14 @@ import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
-/** No node leads, and none was named by hand. */
+/** The rules for the automatic leader election, which apply when no node holds the leader key. */
 final class Election {
 
     private static final Duration SOON = Duration.ofSeconds(1);
 
     private Election() {}
 
-    /**
-     * A running primary takes the free key before any replica may race, for it has every acknowledged write. Exception: the cluster's
-     * history has a later timeline.
-     */
+    /** Lets a running primary take the free leader key before any standby, because it has every acknowledged write. */
     static Optional<Decision> primaryWithoutLeader(Situation s) {
         if (!s.isInLeadersRole() || s.busy()) {
             return Optional.empty();
@@ -36,14 +33,16 @@ final class Election {
                             s.postgres().wal().timeline().orElseThrow(),
                             (s.behindTheClusterTimeline()
                                             ? s.cluster().timeline()
-                                            : s.cluster().lastTimelineTaken())
+                                            : s.cluster().highestReservedTimeline())
                                     .orElseThrow());
             return s.paused() ? s.waitBecause(why) : s.start(new Action.StopPostgres(true), "demoting self: " + why);
         }
         if (!s.leaseHasTime()) {
-            return s.waitBecause("running as primary without a leader; waiting for a lease", Duration.ofMillis(200));
+            return s.waitBecause(
+                    "running as primary without the leader key; waiting for a DCS lease to acquire it",
+                    Duration.ofMillis(200));
         }
-        Optional<Decision> barred = s.paused() ? Optional.empty() : barred(s);
+        Optional<Decision> barred = s.paused() ? Optional.empty() : checkPreconditions(s);
         if (barred.isPresent()) {
             return s.start(
                     new Action.StopPostgres(false),
@@ -52,11 +51,14 @@ final class Election {
         return s.then(new Action.AcquireLeadership(), "acquired session lock as a leader");
     }
 
-    /** Example: n2 was promoted, acknowledged commits, and died before it wrote the history key. A person starts n1 as primary. */
+    /**
+     * Returns whether the /sync key names another leader and a later timeline is reserved. That node may have
+     * acknowledged commits and failed before writing the /history key, so this primary must not lead again.
+     */
     private static boolean anotherClaimedSync(Situation s) {
         return s.sync().filter(sync -> !sync.isLeader(s.me())).isPresent()
-                && s.place()
-                        .flatMap(mine -> s.cluster().lastTimelineTaken().filter(mine.timeline()::isBefore))
+                && s.walEnd()
+                        .flatMap(mine -> s.cluster().highestReservedTimeline().filter(mine.timeline()::isBefore))
                         .isPresent();
     }
 
@@ -64,16 +66,16 @@ final class Election {
         if (!s.postgres().isReplica()) {
             return Optional.empty();
         }
-        if (s.paused() && !s.isAskedToLead()) {
-            return s.waitBecause("no leader, and nothing is promoted in pause");
+        if (s.paused() && !s.isRequestedCandidate()) {
+            return s.waitBecause("there is no leader, and automatic failover is disabled while the cluster is paused");
         }
-        return barred(s);
+        return checkPreconditions(s);
     }
 
-    private static Optional<Decision> barred(Situation s) {
-        if (!s.settings().unsupported().isEmpty() && !s.memory().leader().ledBeforeTheMode()) {
+    private static Optional<Decision> checkPreconditions(Situation s) {
+        if (!s.settings().unsupported().isEmpty() && !s.memory().leader().ledBeforeUnsupportedMode()) {
             return s.waitBecause(
-                    "not racing for leadership: %s in the dynamic configuration cannot be honoured by this version"
+                    "not racing for leadership: %s in the dynamic configuration is not supported by this version"
                             .formatted(String.join(", ", s.settings().unsupported())));
         }
         boolean modeUnknown = s.cluster().syncMode() != SyncSettings.Mode.OFF
@@ -81,32 +83,32 @@ final class Election {
                 && s.sync().isEmpty();
         if (modeUnknown && !s.postgres().isPrimary()) {
             return s.waitBecause(
-                    "not racing for leadership: the cluster's configuration has synchronous_mode, and cannot be used here: correct it as the log says");
+                    "not racing for leadership: the dynamic configuration enables synchronous_mode, but this node cannot use that configuration; correct the errors reported in the log");
         }
         if (s.node().tags().noFailover() && !s.postgres().isPrimary()) {
             return s.waitBecause("following a different leader because I am not allowed to promote");
         }
         if (s.cluster().systemId().isEmpty()) {
             return s.waitBecause(
-                    "not racing for leadership before the initialize key holds the system identifier", SOON);
+                    "not racing for leadership until the initialize key contains the system identifier", SOON);
         }
-        boolean resting = s.memory()
+        boolean backingOff = s.memory()
                 .race()
                 .noRaceUntil()
                 .map(until -> !s.now().isAtOrAfter(until))
                 .orElse(false);
         boolean forbidden = s.memory().failure(TaskKind.PRE_PROMOTE).isPresent();
-        if (resting && forbidden && !s.isAskedToLead()) {
+        if (backingOff && forbidden && !s.isRequestedCandidate()) {
             return s.waitBecause(
                     "backoff: skip leader race after pre_promote script failure and releasing the lock voluntarily",
                     SOON);
         }
-        // A node that a person named may race: the others wait for it.
-        if (resting && (anotherIsEligible(s) || justGaveUp(s)) && !s.isAskedToLead()) {
-            return s.waitBecause("not racing for leadership: this node gave it up a moment ago", SOON);
+        // After releasing the leader key, stay out of elections for a while, unless named as the candidate.
+        if (backingOff && (anotherIsEligible(s) || justGaveUp(s)) && !s.isRequestedCandidate()) {
+            return s.waitBecause("not racing for leadership: this node has just released the leader key", SOON);
         }
         if (!s.leaseHasTime()) {
-            return s.waitBecause("not racing for leadership without a lease", Duration.ofMillis(200));
+            return s.waitBecause("not racing for leadership: this node has no valid DCS lease", Duration.ofMillis(200));
         }
         if (s.node().guard().watchdogFailed()) {
             return s.waitBecause("not racing for leadership: " + RequiredWatchdog.UNUSABLE, SOON);
@@ -117,10 +119,10 @@ final class Election {
                             .guardTried()
                             .map(t -> s.now().since(t).compareTo(SOON) < 0)
                             .orElse(false)
-                    ? s.waitBecause("not racing for leadership without a guard", SOON)
+                    ? s.waitBecause("not racing for leadership: the guard is not running", SOON)
                     : s.then(
                             new Action.RestartGuard(false),
-                            "not racing for leadership without a guard: starting one",
+                            "not racing for leadership yet: starting the guard first",
                             s.memory()
                                     .with(s.memory()
                                             .fencing()
@@ -136,7 +138,7 @@ final class Election {
                         .isEmpty());
     }
 
-    /** If no other member can lead, this node tries again after retry_timeout instead of after one ttl. */
+    /** A node that released the leader key skips elections for retry_timeout, even if no other is eligible. */
     private static boolean justGaveUp(Situation s) {
         Duration left = s.now().until(s.memory().race().noRaceUntil().orElseThrow());
         return s.settings().ttl().minus(left).compareTo(s.settings().retryTimeout()) < 0;
@@ -146,37 +148,37 @@ final class Election {
         if (!s.postgres().isReplica()) {
             return Optional.empty();
         }
-        Verdict verdict = Race.election(s);
-        if (verdict instanceof Verdict.Ask ask) {
+        Verdict verdict = Race.evaluate(s);
+        if (verdict instanceof Verdict.QueryMembers ask) {
             return s.then(
                     new Action.AskPeers(ask.members()),
-                    "no leader, and no answers of the members that count yet: asking " + ask.members());
+                    "there is no leader, and the election needs recent answers about WAL positions: querying "
+                            + ask.members());
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause(wait.reason(), wait.atMost());
         } else if (verdict instanceof Verdict.Lost lost) {
-            // Patroni's sentence, which monitoring looks for. No node leads at this moment.
+            // Monitoring tools search for this Patroni message, so it is kept although there is no leader yet.
             return s.waitBecause(
                     "following a different leader because i am not the healthiest node: " + lost.reason(), SOON);
         }
         return s.then(
                 new Action.AcquireLeadership(),
-                winning(s, Race.others(s)),
-                // An order that no candidate could follow in time counts as done when another node takes the key.
+                describeWin(s, Race.others(s)),
+                // Record a due request that does not name this node; as leader, it then deletes it as finished.
                 s.memory()
                         .withoutFailure(TaskKind.PROMOTE)
                         .with(s.memory()
                                 .race()
-                                .tookFor(s.order()
+                                .acquiredForRequest(s.dueRequest()
                                         .filter(o -> !o.value().names(s.me()))
                                         .map(Versioned::version))));
     }
 
-    private static String winning(Situation s, List<NodeName> others) {
-        // A member that answered may have gone since.
+    private static String describeWin(Situation s, List<NodeName> others) {
         long answered = s.node().peers().answers().stream()
                 .filter(a -> a.reachable() && others.contains(a.name()))
                 .count();
-        return "acquiring the leader key: I am (%s), the most advanced that may lead; %d members answer of %d"
+        return "acquiring the leader key: I am (%s), the eligible member with the most WAL; %d of %d members responded"
                 .formatted(s.me(), answered + 1, others.size() + 1);
     }
 }

@@ -18,7 +18,7 @@ import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
 import org.pgregent.core.race.Race;
 
-/** A failover was requested while this leader's PostgreSQL is down, recovers from a crash, or hangs. */
+/** Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging. */
 final class FailoverWithoutPrimary {
 
     private FailoverWithoutPrimary() {}
@@ -34,9 +34,9 @@ final class FailoverWithoutPrimary {
                         .isPresent()) {
             return Optional.empty();
         }
-        FailoverRequest request = s.order().orElseThrow().value();
+        FailoverRequest request = s.dueRequest().orElseThrow().value();
         List<NodeName> candidates = Successor.candidates(s, request);
-        // One slow answer must not cost the clean shutdown that a running primary would get.
+        // Wait for retry_timeout, so that a primary that is only slow to respond still gets a clean shutdown.
         boolean mayAnswerSoon = s.postgres().process() == Process.RUNNING
                 && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
         if (mayAnswerSoon
@@ -44,7 +44,7 @@ final class FailoverWithoutPrimary {
                 || Handover.refusal(s, request).isPresent()) {
             return Optional.empty();
         }
-        // A vote counts only if it was given after this node's last commit.
+        // Use only WAL positions that the members reported after this primary's last possible commit.
         long since = Stream.of(
                         broken,
                         s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
@@ -54,29 +54,29 @@ final class FailoverWithoutPrimary {
                 .orElseThrow();
         if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty()
                 || !Successor.haveAnswered(s, Race.others(s))) {
-            return Handover.ask(s, request, Race.others(s), s.memory());
+            return Handover.queryMembers(s, request, Race.others(s), s.memory());
         }
         PeerAnswer answer = Successor.answer(s, candidates.get(0));
-        Optional<String> objection = Eligibility.unavailable(Candidate.of(answer))
-                .or(() -> Eligibility.misplaced(Candidate.of(answer), s.cluster(), s.settings()))
-                .map(Objection::ofMember)
+        Optional<String> objection = Eligibility.checkAvailability(Candidate.of(answer))
+                .or(() -> Eligibility.checkTimeline(Candidate.of(answer), s.cluster(), s.settings()))
+                .map(Objection::memberPhrase)
                 .or(() -> Optional.of(
                                 "not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
                         .filter(why -> !Race.hasAllCommits(s, answer)));
         if (objection.isPresent()) {
-            return Handover.clear(
+            return Handover.deleteRequest(
                     s, Handover.notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
         }
         if (s.postgres().isStopped() && !s.busy()) {
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
-                    "manual failover: PostgreSQL is down without a clean hand-over: releasing the leader key",
+                    "manual failover: PostgreSQL is down: releasing the leader key without waiting for the candidate to catch up",
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
         return s.memory().failure(TaskKind.STOP).isPresent()
                 ? Optional.empty()
                 : s.start(
                         new Action.StopPostgres(true),
-                        request.words() + ": PostgreSQL takes no writes: stopping it immediately");
+                        request.description() + ": PostgreSQL does not accept writes: stopping it in immediate mode");
     }
 }

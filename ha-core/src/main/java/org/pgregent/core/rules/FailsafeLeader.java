@@ -19,21 +19,22 @@ import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 
-/** Failsafe mode on the primary: it keeps the key {@code failsafe}, and asks the members named there when the store is away. */
+/** Failsafe mode on the primary: maintains the /failsafe key, and calls the listed members during a DCS outage. */
 final class FailsafeLeader {
 
-    private static final String GOES_ON =
+    private static final String CONTINUE_AS_LEADER =
             "continue to run as a leader because failsafe mode is enabled and all members are accessible";
     private static final Duration SOON = Duration.ofSeconds(1);
     private static final Duration BETWEEN_ROUNDS_MIN = Duration.ofMillis(250);
 
     private FailsafeLeader() {}
 
-    static Optional<Decision> keepTheMap(Situation s) {
+    static Optional<Decision> updateFailsafeKey(Situation s) {
         FailsafeKeyMemory key = s.failsafe().key();
-        // A new member has accepted nothing. So it is added only when agent and guard go by the lease alone.
+        // Do not change the /failsafe key while this primary runs on failsafe consent instead of its DCS lease: a newly
+        // listed member would not have given that consent.
         boolean byLease = s.failsafe().outage().isEmpty() && (s.paused() || s.guardCovers());
-        // A write that keeps failing must leave passes for the rules below.
+        // Limit retries, so that a write that keeps failing does not starve the later rules.
         boolean justTried = key.triedNanos()
                 .map(at ->
                         s.now().since(at).compareTo(s.settings().retryTimeout().plus(SOON)) < 0)
@@ -45,23 +46,23 @@ final class FailsafeLeader {
         if (!s.settings().failsafeMode()) {
             return version.flatMap(seen -> s.then(
                     new Action.DeleteFailsafe(seen),
-                    "failsafe_mode is off: deleting the failsafe key",
+                    "failsafe_mode is off: deleting the /failsafe key",
                     writing(s, FailsafeMap.EMPTY)));
         }
         FailsafeMap wanted = wanted(s);
-        boolean there =
+        boolean upToDate =
                 wanted.equals(s.cluster().failsafeMap()) && key.triedNanos().isEmpty() && (key.settled() || s.paused());
-        // The address of an absent voter is not known, and a first key without it would bar it.
+        // Create /failsafe only when it can list all /sync members: an unlisted member cannot be promoted.
         boolean lacksVoter = version.isEmpty()
-                && s.sync().isPresent()
-                && !(s.memory().sync().isSettled(s)
-                        && StandbyNames.setOf(wanted.apiUrls().keySet().stream())
+                && (s.sync().isPresent() && !s.memory().sync().isSettled(s)
+                        || !StandbyNames.setOf(wanted.apiUrls().keySet().stream())
                                 .containsAll(membersOfSync(s)));
-        return there || lacksVoter || !wanted.names(s.me())
+        return upToDate || lacksVoter || !wanted.names(s.me())
                 ? Optional.empty()
                 : s.then(
                         new Action.WriteFailsafe(wanted, version),
-                        "writing the failsafe key: " + wanted.apiUrls().keySet(),
+                        "writing the /failsafe key with the members "
+                                + wanted.apiUrls().keySet(),
                         writing(s, wanted));
     }
 
@@ -71,15 +72,15 @@ final class FailsafeLeader {
     }
 
     private static FailsafeMap wanted(Situation s) {
-        // After an outage the members' keys have expired, and each agent needs a pass to write its own again.
-        Duration aPass = s.settings().loopWait().plus(s.settings().retryTimeout());
+        // Keep all members in /failsafe for one cycle after a DCS outage: they may not have registered again yet.
+        Duration oneCycle = s.settings().loopWait().plus(s.settings().retryTimeout());
         boolean justBack = s.memory()
-                .store()
+                .dcs()
                 .backNanos()
-                .map(back -> s.now().since(back).compareTo(aPass) < 0)
+                .map(back -> s.now().since(back).compareTo(oneCycle) < 0)
                 .orElse(false);
         SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
-        // A write of the key sync that got no answer may still add a member.
+        // Also keep all members in /failsafe while a delayed write could still add one of them to /sync.
         boolean keepAll = justBack || s.sync().isPresent() && !s.memory().sync().isSettled(s);
         Set<String> inSync = membersOfSync(s);
         urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
@@ -88,17 +89,18 @@ final class FailsafeLeader {
         return new FailsafeMap(urls);
     }
 
-    /** A member of the key sync may be the only one with every commit, so it must stay able to lead. */
+    /** Returns the members of /sync. They must stay in /failsafe, as one may be the only node with all commits. */
     private static Set<String> membersOfSync(Situation s) {
         return StandbyNames.setOf(s.cluster().activeSync().stream()
                 .flatMap(sync -> Stream.concat(sync.leader().stream(), sync.voters().stream())));
     }
 
     /**
-     * The DCS gets one retry_timeout, so that a dead standby and one slow answer of the DCS do not stop a primary. A primary that all
-     * members have accepted before uses up that right, because the missing member may only be restarting.
+     * Demotes the primary in a DCS outage if a member has not accepted its failsafe request. It first waits one
+     * retry_timeout, so that a dead standby plus one slow DCS response does not stop the primary. It also waits while
+     * all members' earlier promises not to promote are still valid, because the member may only be restarting.
      */
-    static Optional<Decision> notAccepted(Situation s) {
+    static Optional<Decision> demoteIfNotAccepted(Situation s) {
         if (s.cluster().reachable()
                 || !s.failsafe().isIn(FailsafeMemory.Phase.JUST_ENDED)
                 || s.node().isRunning(TaskKind.STOP)) {
@@ -115,18 +117,18 @@ final class FailsafeLeader {
                         s.memory().with(s.memory().fencing().stopping(true))));
     }
 
-    static Optional<Decision> askTheMembers(Situation s) {
+    static Optional<Decision> sendRequests(Situation s) {
         FailsafeMemory failsafe = s.failsafe();
-        // A round binds all standbys for one ttl, so there is none while the key is only being moved to a new lease.
-        boolean moving = s.myFormerSelfLeads()
+        // No failsafe request while the leader key only moves to a new lease: it would block promotions for a ttl.
+        boolean moving = s.holdsKeyOnFormerLease()
                 && failsafe.outage().isEmpty()
                 && !s.node()
                         .guard()
                         .isNear(
                                 s.times().stopMargin().plus(s.settings().retryTimeout()),
                                 s.now().monotonicNanos());
-        boolean storeWorks = (s.iLead() || moving) && s.lease().trouble().isEmpty();
-        if (storeWorks
+        boolean dcsWorks = (s.iLead() || moving) && s.lease().error().isEmpty();
+        if (dcsWorks
                 || !failsafe.key().settled()
                 || !s.postgres().runsAsPrimary()
                 || s.node().isRunning(TaskKind.STOP)
@@ -138,23 +140,26 @@ final class FailsafeLeader {
         return s.thenSleep(
                 new Action.AskFailsafe(others, slots(s), now),
                 allAccepted(s)
-                        ? GOES_ON
-                        : "DCS is not accessible; failsafe mode: asking "
+                        ? CONTINUE_AS_LEADER
+                        : "DCS is not accessible; failsafe mode: asking these members to accept this primary: "
                                 + others.apiUrls().keySet(),
-                remember(s, failsafe.askingAt(now)));
+                remember(s, failsafe.startingRoundAt(now)));
     }
 
-    /** Never in the pass in which a round ends: passes are slow without the store, and the rules below need their turn. */
+    /**
+     * Returns whether the failsafe requests to all members must be sent again. They are never resent in the HA cycle in
+     * which the previous ones finish, because cycles are slow without the DCS and the later rules would never run.
+     */
     private static boolean isDue(Situation s, FailsafeMemory.Outage outage) {
-        Duration since = s.now().since(outage.askedNanos());
+        Duration since = s.now().since(outage.roundStartNanos());
         Duration left = outage.right().leftAt(s.now().monotonicNanos());
         return outage.phase() == FailsafeMemory.Phase.ENDED
                 && since.compareTo(BETWEEN_ROUNDS_MIN) >= 0
                 && (since.compareTo(s.settings().loopWait()) >= 0 || since.compareTo(left.dividedBy(2)) >= 0);
     }
 
-    static Optional<Decision> goOn(Situation s) {
-        return allAccepted(s) ? s.waitBecause(GOES_ON, SOON) : Optional.empty();
+    static Optional<Decision> continueAsLeader(Situation s) {
+        return allAccepted(s) ? s.waitBecause(CONTINUE_AS_LEADER, SOON) : Optional.empty();
     }
 
     private static boolean allAccepted(Situation s) {

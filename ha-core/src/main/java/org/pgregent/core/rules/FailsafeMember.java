@@ -14,65 +14,67 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.race.Race;
 
-/** Failsafe mode on a replica: it does not lead, by race or by order, while a primary may be writing without the leader key. */
+/** Failsafe mode on a standby: prevents any promotion while a primary may be running without the leader key. */
 final class FailsafeMember {
 
     private static final Duration SOON = Duration.ofSeconds(1);
 
     private FailsafeMember() {}
 
-    static Optional<Decision> standBack(Situation s) {
+    static Optional<Decision> preventPromotion(Situation s) {
         Optional<String> reason = reason(s);
         if (reason.isEmpty()
                 || s.anotherLeads()
                 || !s.postgres().isReplica()
-                || s.node().promotionAsked()) {
+                || s.node().promotionRequested()) {
             return Optional.empty();
         }
         if (s.iLead()) {
             return s.then(new Action.ReleaseLeadership(Optional.empty()), "released the leader key: " + reason.get());
         }
         String why = "not racing for leadership: " + reason.get();
-        return askThePrimary(s, why).or(() -> moveSlots(s, why)).or(() -> s.waitBecause(why, SOON));
+        return queryPrimary(s, why).or(() -> advanceSlots(s, why)).or(() -> s.waitBecause(why, SOON));
     }
 
     private static Optional<String> reason(Situation s) {
-        if (s.failsafe().bars(s.me(), s.cluster(), s.settings())) {
-            return Optional.of("this node is not in the failsafe key");
+        if (s.failsafe().excludes(s.me(), s.cluster(), s.settings())) {
+            return Optional.of("this node is not in the /failsafe key");
         }
-        return s.node().failsafe().acceptances().stream().findFirst().map(a -> a.primary() + " leads in failsafe mode");
+        return s.node().failsafe().acceptances().stream()
+                .findFirst()
+                .map(a -> a.primary() + " is running as primary in failsafe mode");
     }
 
-    /** An acceptance ends early if that node answers that it is no primary any more, as in a switchover right after an outage. */
-    private static Optional<Decision> askThePrimary(Situation s, String why) {
+    /** Checks if the primary to which this node promised not to promote was demoted, which ends that promise. */
+    private static Optional<Decision> queryPrimary(Situation s, String why) {
         List<NodeName> others = Race.others(s);
         boolean isMember = s.node().failsafe().acceptances().stream().anyMatch(a -> others.contains(a.primary()));
         boolean asked = s.node().peers().pending()
                 || s.node()
                         .peers()
-                        .askedNanos()
+                        .queriedNanos()
                         .map(at -> s.now().since(at).compareTo(SOON) < 0)
                         .orElse(false);
         return isMember && !asked ? s.then(new Action.AskPeers(others), why) : Optional.empty();
     }
 
-    static Optional<Decision> slotsWithoutTheStore(Situation s) {
-        return moveSlots(s, "DCS is not accessible");
+    static Optional<Decision> advanceSlotsWithoutDcs(Situation s) {
+        return advanceSlots(s, "DCS is not accessible");
     }
 
-    /** The key status is not written during an outage. Without the positions in the primary's requests, idle slots would keep all WAL. */
-    private static Optional<Decision> moveSlots(Situation s, String why) {
+    /** During a DCS outage, advances idle slots to the positions in the primary's failsafe request, to free WAL. */
+    private static Optional<Decision> advanceSlots(Situation s, String why) {
         if (!s.postgres().isReplica()
                 || !s.settings().useSlots()
                 || s.node().failsafe().acceptances().size() != 1) {
             return Optional.empty();
         }
-        Map<String, Lsn> told = s.node().failsafe().acceptances().get(0).slots();
+        Map<String, Lsn> reported = s.node().failsafe().acceptances().get(0).slots();
         Lsn replayed = s.postgres().wal().replayed().orElse(Lsn.ZERO);
         TreeMap<String, Lsn> advance = new TreeMap<>();
         for (PostgresView.Slot slot : s.postgres().slots()) {
-            Lsn there = told.getOrDefault(slot.name(), Lsn.ZERO);
-            Lsn target = there.isAfter(replayed) ? replayed : there;
+            Lsn onPrimary = reported.getOrDefault(slot.name(), Lsn.ZERO);
+            Lsn target = onPrimary.isAfter(replayed) ? replayed : onPrimary;
             boolean idle = slot.physical()
                     && !slot.active()
                     && !slot.lost()

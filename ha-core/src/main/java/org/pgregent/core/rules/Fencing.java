@@ -8,32 +8,30 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.WriteRight;
 
-/**
- * Stops a primary that has no right to write, and keeps the guard. These rules come before all that could make or keep a primary.
- */
+/** The rules that stop a primary that may no longer accept writes, and that manage the guard. */
 final class Fencing {
 
     private Fencing() {}
 
-    static Optional<Decision> leaseEnding(Situation s) {
+    static Optional<Decision> stopOnLeaseExpiry(Situation s) {
         if (!s.node().mayBeWritable() || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
         }
         if (s.memory().fencing().mustStop()) {
             return s.start(
                     new Action.StopPostgres(true),
-                    "PostgreSQL still runs after it lost its right to write: stopping it"
+                    "PostgreSQL is still running although this node may no longer be primary: stopping it"
                             + s.lastFailure(TaskKind.STOP));
         }
         if (!s.mayNotWrite()) {
             return Optional.empty();
         }
-        if (s.lease().lost() && storeWasWiped(s)) {
-            // The store has lost all data. No other node can have been made leader by it before the guard's deadline,
-            // so this primary may register again until then, as if its agent had just begun.
+        if (s.lease().lost() && dcsWasWiped(s)) {
+            // The DCS has lost all data. The other nodes wait one ttl before they elect a leader, so until the guard's
+            // deadline this primary may keep running and take the leader key again, as after an agent start.
             return s.then(
                     new Action.Wait(),
-                    "the store has lost all its data; registering this primary again",
+                    "the DCS has lost all its data; registering this primary again",
                     s.memory().with(s.memory().leader().neverLed()));
         }
         if (s.lease().lost()) {
@@ -43,15 +41,15 @@ final class Fencing {
                     s.memory().with(s.memory().fencing().stopping(false)));
         }
         String why = s.cluster().reachable()
-                ? "demoted self because the lease is over"
+                ? "demoted self because the lease of the leader key has expired"
                 : "demoted self because DCS is not accessible and I was a leader";
         return s.start(
-                new Action.StopPostgres(!beforeTheGuardActs(s)),
+                new Action.StopPostgres(!hasTimeForFastShutdown(s)),
                 why,
                 s.memory().with(s.memory().fencing().stopping(!s.cluster().reachable())));
     }
 
-    private static boolean storeWasWiped(Situation s) {
+    private static boolean dcsWasWiped(Situation s) {
         return s.cluster().reachable()
                 && s.cluster().isBlank()
                 && s.postgres().isPrimary()
@@ -61,8 +59,8 @@ final class Fencing {
                                 - s.times().stopMargin().toNanos());
     }
 
-    /** A fast stop writes a checkpoint, which takes time: only if the guard does not kill PostgreSQL before. */
-    private static boolean beforeTheGuardActs(Situation s) {
+    /** Returns whether time is left for a fast shutdown and its checkpoint before the guard kills PostgreSQL. */
+    private static boolean hasTimeForFastShutdown(Situation s) {
         WriteRight right = s.lease().writeRight().or(s.failsafe().right());
         return right.exists()
                 && !s.now()
@@ -71,7 +69,7 @@ final class Fencing {
     }
 
     static Optional<Decision> anotherLeads(Situation s) {
-        if (!(s.anotherLeads() || s.namesakeLeads())
+        if (!(s.anotherLeads() || s.duplicateNameLeads())
                 || !s.node().mayBeWritable()
                 || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
@@ -79,16 +77,18 @@ final class Fencing {
         return s.start(
                 new Action.StopPostgres(true),
                 "demoting self because I do not have the lock and I was a leader"
-                        + (s.namesakeLeads() ? ": another agent goes under the name " + s.me() : ""),
+                        + (s.duplicateNameLeads()
+                                ? ": the leader is another agent that also uses the name " + s.me()
+                                : ""),
                 s.memory().with(s.memory().fencing().stopping(false)));
     }
 
     /**
-     * In pause a running primary goes on without the leader key, but no replica is promoted without it: another node may have
-     * been named meanwhile, and PostgreSQL cannot be told to give up a promotion.
+     * In maintenance mode a running primary may continue without the leader key, but a promotion may not, because
+     * another candidate may have been named since. PostgreSQL cannot cancel a promotion, so it is stopped.
      */
     static Optional<Decision> becomingPrimaryInPause(Situation s) {
-        boolean becoming = s.node().promotionAsked()
+        boolean becoming = s.node().promotionRequested()
                 || s.node()
                         .runningTask()
                         .map(task -> task.kind().makesWritable())
@@ -105,7 +105,7 @@ final class Fencing {
         }
         return s.start(
                 new Action.StopPostgres(true),
-                "paused, and PostgreSQL was becoming primary without the leader key: stopping it",
+                "PostgreSQL was becoming primary without the leader key while the cluster is paused: stopping it",
                 s.memory().with(s.memory().fencing().stopping(false)));
     }
 
@@ -137,22 +137,23 @@ final class Fencing {
                         1,
                         "system ID mismatch, node %s belongs to a different cluster: %s. Nothing was changed. Point data_dir at the"
                                         .formatted(s.me(), ids)
-                                + " folder of this cluster, give this node an empty one, or use another scope."),
+                                + " data directory of this cluster or at an empty directory, or use another scope."),
                 "system ID mismatch, node " + s.me() + " belongs to a different cluster: " + ids);
     }
 
     /**
-     * This version does not lead if the configuration asks for a mode it lacks, because it would lose data without a word.
-     * Exception: a primary that led before the mode was set goes on without it, for nothing was promised in that mode yet.
+     * Gives up the leader key if the configuration enables a feature that this version lacks, as ignoring it could lose
+     * data. A primary that was leader before then continues, because no client has relied on that feature yet.
      */
     static Optional<Decision> unsupportedMode(Situation s) {
         if (s.settings().unsupported().isEmpty()
                 || !s.iLead()
-                || s.memory().leader().ledBeforeTheMode()) {
+                || s.memory().leader().ledBeforeUnsupportedMode()) {
             return Optional.empty();
         }
-        String why = "%s in the dynamic configuration cannot be honoured by this version, so this node does not lead"
-                .formatted(String.join(", ", s.settings().unsupported()));
+        String why =
+                "%s in the dynamic configuration is not supported by this version, so this node cannot be the leader"
+                        .formatted(String.join(", ", s.settings().unsupported()));
         if (!s.postgres().isStopped() && s.node().mayBeWritable()) {
             return s.node().isRunning(TaskKind.STOP)
                     ? Optional.empty()
@@ -161,10 +162,7 @@ final class Fencing {
         return s.busy() ? Optional.empty() : s.then(new Action.ReleaseLeadership(lastPosition(s)), why);
     }
 
-    /**
-     * If a fast stop failed, an immediate one follows: what held up the first one, such as archive_command, would hold up the
-     * second.
-     */
+    /** Returns a fast shutdown, or an immediate one if the last stop failed, say on a hanging archive_command. */
     static Action.StopPostgres stopHarderAfterFailure(Situation s) {
         return new Action.StopPostgres(s.memory().failure(TaskKind.STOP).isPresent());
     }
@@ -173,20 +171,19 @@ final class Fencing {
         return s.postgres().control().filter(c -> c.state().equals("shut down")).map(c -> c.checkpoint());
     }
 
-    static Optional<Decision> guardToDisarm(Situation s) {
+    static Optional<Decision> disarmGuard(Situation s) {
         if (!s.node().guard().isArmed()) {
             return Optional.empty();
         }
         if (s.paused()) {
             return s.guardedInPause()
                     ? Optional.empty()
-                    : s.then(new Action.DisarmGuard(), "paused: the guard is disarmed");
+                    : s.then(new Action.DisarmGuard(), "the cluster is paused: disarming the guard");
         }
         if (!s.hasData() && !s.memory().leader().everLed() && !deadlinePassed(s)) {
-            // A former process of this agent armed the guard. Its data folder may be elsewhere, with a server that
-            // still runs.
+            // Keep the guard armed: the previous agent's primary may still run in a moved data directory.
             return s.waitBecause(
-                    "the data folder is not there, and the guard of a former process has a deadline: waiting for that",
+                    "there is no data directory, but an earlier agent process armed the guard: waiting for the guard's deadline to pass",
                     Duration.ofSeconds(1));
         }
         boolean leads = s.leaseHasTime() && (s.iLead() || s.iLedBeforeTheOutage());
@@ -195,7 +192,7 @@ final class Fencing {
         }
         return s.then(
                 new Action.DisarmGuard(),
-                "PostgreSQL takes no writes and this node does not lead: the guard is disarmed");
+                "this node is not the leader and PostgreSQL does not accept writes: disarming the guard");
     }
 
     private static boolean deadlinePassed(Situation s) {
@@ -206,7 +203,7 @@ final class Fencing {
         boolean leads =
                 s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists();
         if (leads && s.node().guard().watchdogFailed()) {
-            return RequiredWatchdog.giveUpTheLead(s);
+            return RequiredWatchdog.stepDown(s);
         }
         if (s.node().guard().alive() || !leads) {
             return Optional.empty();
@@ -215,13 +212,13 @@ final class Fencing {
             return unguardedForLong(s)
                     ? s.start(
                             new Action.StopPostgres(true),
-                            "no guard can be started, and the stop is held up: stopping PostgreSQL at once")
+                            "the guard cannot be started, and the shutdown exceeds retry_timeout: stopping PostgreSQL in immediate mode")
                     : Optional.empty();
         }
         if (s.memory().fencing().guardTried().isEmpty()) {
             return s.then(
                     new Action.RestartGuard(s.iLead() || s.iLedBeforeTheOutage()),
-                    "the guard is gone: starting another",
+                    "the guard process is not running: starting a new one",
                     s.memory().with(s.memory().fencing().triedGuardAt(s.now().monotonicNanos())));
         }
         if (s.node().mayBeWritable()) {
@@ -238,7 +235,7 @@ final class Fencing {
         return Optional.empty();
     }
 
-    /** The command before_stop may take minutes. If the agent died in that time, no guard would stop this primary. */
+    /** Whether the primary, now without a guard, has been stopping for over retry_timeout, say in before_stop. */
     private static boolean unguardedForLong(Situation s) {
         Duration stopping = s.now().since(s.node().runningTask().orElseThrow().startedNanos());
         return s.memory().fencing().guardTried().isPresent()
@@ -246,11 +243,8 @@ final class Fencing {
                 && stopping.compareTo(s.settings().retryTimeout()) > 0;
     }
 
-    /**
-     * A new guard knows no deadline, or the one that its predecessor was told last. While the store is away no renewal tells it the present one,
-     * and it would kill PostgreSQL too early.
-     */
-    static Optional<Decision> guardUnarmed(Situation s) {
+    /** Sends the guard the lease deadline in a DCS outage if it has none or an earlier one, as after its restart. */
+    static Optional<Decision> rearmGuard(Situation s) {
         if (!s.node().guard().alive()
                 || !s.node().guard().endsBefore(s.lease().writeRight())
                 || !s.iLedBeforeTheOutage()
@@ -259,15 +253,15 @@ final class Fencing {
             return Optional.empty();
         }
         return s.then(
-                new Action.ArmGuard(),
-                "the guard does not know the last renewal of the lease: telling it the deadline");
+                new Action.ArmGuard(), "the guard has missed the last lease renewal: sending it the current deadline");
     }
 
     /**
-     * Each node has a guard before it may lead, so that a promotion need not wait for one. In pause too: the guard that a former
-     * agent left keeps its deadline, and would kill any PostgreSQL that is started here, until this agent talks to it.
+     * Starts a guard on every node, so that a promotion does not have to wait for one. This also applies in maintenance
+     * mode: a guard left by an earlier agent keeps its deadline, and would kill any PostgreSQL started here until this
+     * agent connects to it.
      */
-    static Optional<Decision> noGuard(Situation s) {
+    static Optional<Decision> ensureGuard(Situation s) {
         boolean triedNow = s.memory()
                 .fencing()
                 .guardTried()
@@ -278,7 +272,7 @@ final class Fencing {
         }
         return s.then(
                 new Action.RestartGuard(false),
-                "no guard answers: taking over the one of a former process, or starting one",
+                "no guard process answers: attaching to the guard of an earlier agent process, or starting a new one",
                 s.memory().with(s.memory().fencing().triedGuardAt(s.now().monotonicNanos())));
     }
 }

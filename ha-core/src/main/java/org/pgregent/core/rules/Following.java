@@ -14,8 +14,10 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
 
-/** Another node leads. */
+/** The rules that keep a standby streaming from the leader. */
 final class Following {
 
     private Following() {}
@@ -26,26 +28,35 @@ final class Following {
     }
 
     /**
-     * An election may need this standby, and the WAL that lets it open may be on a former primary that has recovered in single-user
-     * mode. A primary in failsafe mode has no leader key, and keeps its standbys.
+     * While there is no leader, makes a starting standby follow the running member with the most WAL, which may be a
+     * former primary whose crash recovery wrote the checkpoint that this standby needs to accept connections.
+     *
+     * <p>Not in synchronous mode: streaming overwrites the last WAL segment, so a member that was restored from a
+     * snapshot could destroy the only copy of a commit. Standbys of a primary in failsafe mode keep their upstream.
      */
-    private static Optional<Decision> followOpenStandby(Situation s) {
+    private static Optional<Decision> followMostAdvancedMember(Situation s) {
         boolean leaderlessForLong = s.memory()
-                .store()
+                .dcs()
                 .leaderlessSince()
                 .filter(since -> s.now().since(since).compareTo(s.settings().ttl()) > 0)
                 .isPresent();
         if (!leaderlessForLong
                 || s.paused()
+                || s.cluster().activeSync().isPresent()
                 || s.node().tags().noStream()
                 || !s.node().failsafe().acceptances().isEmpty()) {
             return Optional.empty();
         }
+        Optional<Timeline> own = s.postgres().control().map(Control::latestTimeline);
         return s.cluster().members().stream()
-                .filter(m -> !m.name().equals(s.me()) && m.isRunning())
-                .filter(m -> m.timeline().isPresent() && m.position().isPresent())
-                .max(Comparator.comparingLong((MemberView m) -> m.timeline().orElseThrow().number())
-                        .thenComparing(m -> m.position().orElseThrow()))
+                .filter(m -> !m.name().equals(s.me())
+                        && m.isRunning()
+                        && m.position().isPresent())
+                .filter(m -> m.timeline().isPresent()
+                        && m.timeline().equals(s.cluster().timeline().or(() -> own)))
+                .filter(m -> Eligibility.checkLag(Candidate.of(m), s.cluster(), s.settings())
+                        .isEmpty())
+                .max(Comparator.comparing(m -> m.position().orElseThrow()))
                 .flatMap(m -> follow(s, m.asUpstream()));
     }
 
@@ -56,7 +67,7 @@ final class Following {
                         .map(u -> u.host().equals(w.host()) && u.port() == w.port())
                         .orElse(false))
                 .orElse(s.postgres().upstream().isEmpty());
-        // Before PostgreSQL 13, a new primary_conninfo takes a restart.
+        // Keep the old upstream while replay is paused: before PostgreSQL 13, a change restarts and resumes replay.
         boolean wouldResume =
                 isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
         if (!known || right || wouldResume || s.backingOff(TaskKind.FOLLOW)) {
@@ -69,19 +80,19 @@ final class Following {
     }
 
     /**
-     * A standby may be unable to accept connections until it receives more WAL: a base backup that was taken during a transaction
-     * with more than 64 subtransactions, for example. So it must follow a new leader while it starts. It may also have diverged.
-     * Its position is known only from pg_control, which lags, so the comparison is repeated.
+     * Makes a starting standby follow a new leader. It may need more WAL to accept connections, for example if its base
+     * backup was taken during a transaction with more than 64 subtransactions. The timeline comparison is repeated,
+     * because the standby's position is known only from pg_control, which lags.
      */
     static Optional<Decision> whileStarting(Situation s) {
         if (!s.postgres().isStartingStandby()) {
             return Optional.empty();
         }
-        Optional<Decision> follow = s.nobodyLeads() ? followOpenStandby(s) : wrongUpstream(s);
+        Optional<Decision> follow = upstreamWhileStarting(s);
         if (follow.isPresent() || !s.leaderIsUp() || s.paused()) {
             return follow;
         }
-        Optional<RecoveryMemory.Verdict> verdict = verdict(s);
+        Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
         if (verdict.filter(v -> v.divergence() == Divergence.DIVERGED).isPresent()) {
             return stopForRewind(s);
         }
@@ -90,43 +101,45 @@ final class Following {
                 .isPresent();
         return recent || isOnLeadersTimeline(s, s.postgres().control().map(Control::latestTimeline))
                 ? Optional.empty()
-                : compare(s);
+                : compareTimelines(s);
+    }
+
+    static Optional<Decision> upstreamWhileStarting(Situation s) {
+        return s.nobodyLeads() ? followMostAdvancedMember(s) : wrongUpstream(s);
     }
 
     /**
-     * A replica does not stream although the leader is up. It may have WAL of the former timeline that the leader never got. So
-     * the timelines are compared, once for each leader and timeline. In pause no comparison begins, but what one found before is
-     * mended.
+     * Compares timelines if a standby does not stream although the leader is up, because it may have WAL that the
+     * leader never received. In maintenance mode no comparison is started, but a known divergence is repaired.
      */
     static Optional<Decision> notStreaming(Situation s) {
         if (!s.postgres().isReplica() || s.postgres().isStreaming() || !s.leaderIsUp() || isPausedByOperator(s)) {
             return Optional.empty();
         }
-        Optional<RecoveryMemory.Verdict> verdict = verdict(s);
+        Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
         if (verdict.filter(v -> v.divergence() == Divergence.DIVERGED).isPresent()) {
             return stopForRewind(s);
         }
         if (s.paused() || isOnLeadersTimeline(s, s.postgres().wal().timeline())) {
             return Optional.empty();
         }
-        return verdict.isPresent() ? restartOnce(s, verdict.get()) : compare(s);
+        return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
     }
 
-    /** A restart would resume replay. The operator may have paused it to save a table that was dropped on the primary. */
+    /** If an operator paused replay, say to rescue a dropped table, the agent must not restart the standby. */
     private static boolean isPausedByOperator(Situation s) {
         return s.postgres().wal().replayPaused()
-                && s.postgres().wal().shortage().isEmpty();
+                && s.postgres().wal().insufficientSettings().isEmpty();
     }
 
-    /** The remedy for a standby that has received no WAL for one ttl although the leader is up; empty in all other cases. */
     static Optional<String> remedy(Situation s) {
-        boolean stands = s.memory()
+        boolean stalled = s.memory()
                 .race()
                 .received()
                 .filter(last ->
                         s.now().since(last.sinceNanos()).compareTo(s.settings().ttl()) > 0)
                 .isPresent();
-        if (!stands
+        if (!stalled
                 || !s.postgres().isReplica()
                 || s.postgres().isStreaming()
                 || !s.leaderIsUp()
@@ -136,23 +149,22 @@ final class Following {
         return Optional.of(isPausedByOperator(s) ? Remedies.REPLAY_PAUSED : Remedies.NOT_STREAMING);
     }
 
-    /** The result of the last comparison, if that was with the present leader and timeline. */
-    static Optional<RecoveryMemory.Verdict> verdict(Situation s) {
-        return s.memory().recovery().verdict().filter(v -> s.rival().equals(Optional.of(v.rival())));
+    static Optional<RecoveryMemory.DivergenceResult> lastComparison(Situation s) {
+        return s.memory().recovery().verdict().filter(v -> s.comparedLeader().equals(Optional.of(v.comparedLeader())));
     }
 
     private static boolean isOnLeadersTimeline(Situation s, Optional<Timeline> own) {
-        return own.equals(s.rival().orElseThrow().timeline());
+        return own.equals(s.comparedLeader().orElseThrow().timeline());
     }
 
     private static Optional<Decision> stopForRewind(Situation s) {
         return s.start(
                 new Action.StopPostgres(false),
-                "this replica's WAL left the path of leader %s: stopping it for pg_rewind"
-                        .formatted(s.rival().orElseThrow().leader()));
+                "this standby has diverged from leader %s: stopping PostgreSQL for pg_rewind"
+                        .formatted(s.comparedLeader().orElseThrow().leader()));
     }
 
-    private static Optional<Decision> compare(Situation s) {
+    private static Optional<Decision> compareTimelines(Situation s) {
         return s.leaderMember()
                 .flatMap(MemberView::asUpstream)
                 .filter(leader -> !s.backingOff(TaskKind.CHECK_DIVERGENCE))
@@ -161,46 +173,46 @@ final class Following {
                         "not streaming from leader %s on timeline %s: comparing timelines"
                                 .formatted(
                                         leader.name(),
-                                        s.rival()
+                                        s.comparedLeader()
                                                 .orElseThrow()
                                                 .timeline()
                                                 .map(Object::toString)
                                                 .orElse("unknown")),
-                        s.memory().with(s.memory().recovery().comparing(s.rival()))));
+                        s.memory().with(s.memory().recovery().comparing(s.comparedLeader()))));
     }
 
     /**
-     * Why this replica cannot stream, if its timeline has the number of the leader's but began at another position. pg_rewind sees
-     * equal numbers and changes nothing. The replica goes on running, so that an operator can read the commits that only it has.
+     * Returns a log message if this standby and the leader have the same timeline number with different switch points,
+     * which pg_rewind cannot repair. The standby keeps running, so that an operator can save its commits.
      */
-    static Optional<String> twinTimeline(Situation s) {
+    static Optional<String> describeDuplicateTimeline(Situation s) {
         List<HistoryLine> history = s.postgres().history();
         Optional<Timeline> timeline = s.postgres().wal().timeline();
-        return s.switchPointOfTwin()
-                .filter(leaders -> timeline.equals(s.rival().flatMap(RecoveryMemory.Rival::timeline)))
+        return s.conflictingSwitchPoint()
+                .filter(leaders -> timeline.equals(s.comparedLeader().flatMap(RecoveryMemory.ComparedLeader::timeline)))
                 .map(leaders ->
-                        "cannot follow leader %s: two nodes both began timeline %s, this replica's at %s and the leader's at %s,"
+                        "cannot follow leader %s: two nodes both began timeline %s, this standby's at %s and the leader's at %s,"
                                         .formatted(
-                                                s.rival().orElseThrow().leader(),
+                                                s.comparedLeader().orElseThrow().leader(),
                                                 timeline.orElseThrow(),
                                                 history.get(history.size() - 1).switchPoint(),
                                                 leaders)
-                                + " which pg_rewind cannot mend. The data folder is kept, because it may have commits that the leader lacks:"
-                                + " save them, then reinitialise this node");
+                                + " which pg_rewind cannot repair. The data directory is kept, because it may have commits that the leader lacks:"
+                                + " save them, then run 'regentctl reinit'");
     }
 
     /**
-     * PostgreSQL looks for the newest timeline when it starts. Example: this replica has heard of timeline 2, whose primary died at once, and
-     * the leader is on timeline 3. It would ask the leader for timeline 2 for ever.
+     * Restarts the standby once, because PostgreSQL looks for the latest timeline at startup. A standby that selected
+     * timeline 2, whose primary failed at once, would request it forever although the leader is on timeline 3.
      */
-    private static Optional<Decision> restartOnce(Situation s, RecoveryMemory.Verdict verdict) {
+    private static Optional<Decision> restartOnce(Situation s, RecoveryMemory.DivergenceResult verdict) {
         boolean soon =
                 s.now().since(verdict.sinceNanos()).compareTo(s.settings().ttl()) < 0;
         return soon || verdict.restarted() || s.backingOff(TaskKind.RESTART_REPLICA)
                 ? Optional.empty()
                 : s.start(
                         new Action.RestartReplica(s.wantedUpstream(), Optional.empty()),
-                        "this replica's WAL has not diverged, and yet it does not stream: restarting it once",
+                        "this standby is not streaming although its WAL has not diverged: restarting PostgreSQL once",
                         s.memory().with(s.memory().recovery().restarted()));
     }
 }

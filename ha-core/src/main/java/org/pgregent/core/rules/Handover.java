@@ -25,25 +25,23 @@ import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 
 /**
- * The leader's part of a switchover or failover by hand: a checkpoint, a fast stop, a wait until another member has the record of
- * that stop, and only then the key is released. Until then all of it can be taken back.
+ * The leader's part of a switchover or manual failover: a checkpoint, a fast shutdown, and the release of the leader
+ * key once another member has received the shutdown checkpoint. Until the release, it can be rolled back.
  */
 final class Handover {
 
     private static final Duration SOON = Duration.ofMillis(50);
 
-    /** The next leader takes the key within this time. This node then follows it at once, without a start in between. */
-    private static final Duration SUCCESSOR = Duration.ofSeconds(2);
+    /** How long the old leader waits for a new leader, so that PostgreSQL can start with the new upstream. */
+    private static final Duration NEW_LEADER_TIMEOUT = Duration.ofSeconds(2);
 
-    /** Only this node is known to have all WAL, so it is not given up after one failed start. */
+    /** The number of attempts to restart the old primary after a failed switchover before another node may lead. */
     private static final int STARTS_MAX = 3;
 
-    /** A shutdown checkpoint may take this many minutes. Crash recovery would take at least as long as the rest of it. */
+    /** The maximum number of one-minute stop attempts while a switchover waits for the shutdown checkpoint. */
     private static final int STOPS_MAX = 10;
 
     private Handover() {}
-
-    // --- before anything is done -----------------------------------------------------------------------------------
 
     static Optional<Decision> requested(Situation s) {
         Optional<Versioned<FailoverRequest>> asked = s.request();
@@ -58,82 +56,82 @@ final class Handover {
         }
         Optional<String> refusal = refusal(s, request);
         if (refusal.isPresent()) {
-            return clear(s, refusal.get());
+            return deleteRequest(s, refusal.get());
         }
         List<NodeName> candidates = Successor.candidates(s, request);
         if (candidates.isEmpty()) {
-            return clear(s, notPossible(request, "no member that may lead was found"));
+            return deleteRequest(s, notPossible(request, "no member is eligible to become the leader"));
         }
         if (s.isHandingOver(Phase.CONNECT)
                 && s.memory().failure(TaskKind.ASK_UPSTREAM).isPresent()) {
-            return clear(
+            return deleteRequest(
                     s,
                     notPossible(
                             request,
                             "no standby could follow the candidate; check its postgresql.connect_address and pg_hba.conf"
                                     + s.lastFailure(TaskKind.ASK_UPSTREAM)));
         }
-        // The shutdown checkpoint would fail too, and a switchover must not lose WAL.
+        // Cancel the switchover if its CHECKPOINT failed: the shutdown checkpoint would fail too, risking WAL loss.
         if (request.isSwitchover()
                 && s.isHandingOver(Phase.CHECKPOINT)
                 && s.memory().failure(TaskKind.CHECKPOINT).isPresent()) {
-            return clear(s, request.words() + ": the checkpoint failed" + s.lastFailure(TaskKind.CHECKPOINT));
+            return deleteRequest(
+                    s, request.description() + ": the checkpoint failed" + s.lastFailure(TaskKind.CHECKPOINT));
         }
-        if (!fresh(s) || !Successor.haveAnswered(s, candidates)) {
-            return ask(s, request, candidates, s.memory());
+        if (!hasRecentResponses(s) || !Successor.haveAnswered(s, candidates)) {
+            return queryMembers(s, request, candidates, s.memory());
         }
         int quorum =
                 request.candidate().isEmpty() ? s.sync().map(SyncView::quorum).orElse(0) : 0;
         List<NodeName> fit = candidates.stream()
-                .filter(name -> Successor.unfit(s, Successor.answer(s, name)).isEmpty())
+                .filter(name ->
+                        Successor.checkCandidate(s, Successor.answer(s, name)).isEmpty())
                 .toList();
         Optional<NodeName> ready =
                 fit.stream().filter(name -> Successor.streams(s, name)).findFirst();
         if (ready.isPresent() && fit.size() > quorum) {
-            return go(s, request, ready.get());
+            return runNextStep(s, request, ready.get());
         }
         String why = quorum > 0 && fit.size() <= quorum
                 ? "Quorum requirement %d can not be reached".formatted(quorum)
                 : candidates.stream()
-                        .map(name -> Successor.unfit(s, Successor.answer(s, name))
+                        .map(name -> Successor.checkCandidate(s, Successor.answer(s, name))
                                 .orElse("member %s does not stream from this primary".formatted(name)))
                         .collect(Collectors.joining(", "));
         boolean mayCatchUp = candidates.stream()
-                        .filter(name -> Eligibility.unavailable(Candidate.of(Successor.answer(s, name)))
+                        .filter(name -> Eligibility.checkAvailability(Candidate.of(Successor.answer(s, name)))
                                 .isEmpty())
                         .count()
                 > quorum;
-        if (!mayCatchUp || !isYoung(s)) {
-            return clear(s, notPossible(request, why));
+        if (!mayCatchUp || !isInGracePeriod(s)) {
+            return deleteRequest(s, notPossible(request, why));
         }
-        return Successor.wereJustAsked(s)
-                ? s.thenSoon(request.words() + ": waiting, because " + why, s.memory(), SOON)
-                : ask(s, request, candidates, s.memory());
+        return Successor.wereJustQueried(s)
+                ? s.thenSoon(request.description() + ": waiting, because " + why, s.memory(), SOON)
+                : queryMembers(s, request, candidates, s.memory());
     }
 
-    /** Candidates get some seconds to connect and to catch up, and again after the checkpoint, whose burst of WAL makes them lag. */
-    private static boolean isYoung(Situation s) {
+    /** Whether the candidates may still catch up, timed from the switchover request or the end of its CHECKPOINT. */
+    private static boolean isInGracePeriod(Situation s) {
         Optional<Long> checkpointed = s.node()
                 .task()
                 .filter(task -> s.isHandingOver(Phase.CHECKPOINT) && task.kind() == TaskKind.CHECKPOINT)
                 .flatMap(TaskView::endedNanos);
         return checkpointed
                 .or(() -> s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos))
-                .filter(since -> s.now().since(since).compareTo(Successor.RECEIVER_RETRIES) < 0)
+                .filter(since -> s.now().since(since).compareTo(Successor.RECONNECT_TIME) < 0)
                 .isPresent();
     }
 
-    /** An operator has requested a failover, which may lose WAL, and not a switchover. */
     static boolean isFailover(Situation s) {
-        return s.order().filter(order -> !order.value().isSwitchover()).isPresent();
+        return s.dueRequest().filter(order -> !order.value().isSwitchover()).isPresent();
     }
 
-    /** {@link FailoverWithoutPrimary} takes over from a hand-over that cannot end cleanly. */
-    private static Memory calledOff(Situation s) {
-        return s.memory().with(s.memory().handover().calledOff());
+    /** Abandons a handover that cannot finish cleanly, so that {@link FailoverWithoutPrimary} handles the request. */
+    private static Memory abandon(Situation s) {
+        return s.memory().with(s.memory().handover().cancelled());
     }
 
-    /** Its time has come, or was missed; in pause it has to wait. */
     private static Optional<Decision> scheduled(Situation s, FailoverRequest request, String version) {
         String at = request.scheduledAt().orElseThrow();
         if (s.paused()) {
@@ -141,11 +139,11 @@ final class Handover {
         }
         Optional<Instant> due = request.dueAt();
         if (due.isEmpty()) {
-            return clear(s, "Found a switchover value whose time cannot be read, cleaning up: " + at);
+            return deleteRequest(s, "Found a scheduled switchover with an invalid time, cleaning up: " + at);
         }
-        return switch (Appointment.of(s, due.get())) {
+        return switch (ScheduleStatus.of(s, due.get())) {
             case AHEAD -> Optional.empty();
-            case MISSED -> clear(s, "Found a stale switchover value, cleaning up: " + at);
+            case MISSED -> deleteRequest(s, "Found a stale switchover value, cleaning up: " + at);
             case NOW ->
                 s.then(
                         new Action.RewriteFailover(request.withoutSchedule(), version),
@@ -153,103 +151,106 @@ final class Handover {
         };
     }
 
-    static Optional<Decision> awaiting(Situation s) {
+    static Optional<Decision> awaitScheduled(Situation s) {
         Optional<FailoverRequest> request =
                 s.request().map(Versioned::value).filter(r -> r.scheduledAt().isPresent());
         Optional<Instant> due = request.flatMap(FailoverRequest::dueAt);
         if (!s.iLead() || s.paused() || !s.isInLeadersRole() || due.isEmpty()) {
             return Optional.empty();
         }
-        return Appointment.await(s, "switchover", request.get().scheduledAt().orElseThrow(), due.get());
+        return ScheduleStatus.await(s, "switchover", request.get().scheduledAt().orElseThrow(), due.get());
     }
 
     static Optional<String> refusal(Situation s, FailoverRequest request) {
-        String words = request.words();
-        if (s.memory().race().tookFor().equals(s.request().map(Versioned::version))) {
-            return Optional.of("%s: ended, I am (%s), the leader".formatted(words, s.me()));
+        String operation = request.description();
+        if (s.memory().race().acquiredForRequest().equals(s.request().map(Versioned::version))) {
+            return Optional.of("%s: finished, I am (%s), the leader".formatted(operation, s.me()));
         }
         if (request.leader().isPresent() && !request.isFrom(s.me())) {
             return Optional.of("%s: leader name does not match: %s != %s"
-                    .formatted(words, request.leader().get(), s.me()));
+                    .formatted(operation, request.leader().get(), s.me()));
         }
         if (request.names(s.me())) {
-            return Optional.of("%s: I am already the leader, no need to %s".formatted(words, request.verb()));
+            return Optional.of("%s: I am already the leader, no need to %s".formatted(operation, request.verb()));
         }
         if (s.paused() && request.candidate().isEmpty()) {
-            return Optional.of(words + ": is possible only to a specific candidate in a paused state");
+            return Optional.of(operation + ": is possible only to a specific candidate in a paused state");
         }
-        return noMemberKeepsTheMode(s, request);
+        return checkUnsupportedMode(s, request);
     }
 
-    /** Agents of this version would refuse the key then, an agent of Patroni would take it. */
-    private static Optional<String> noMemberKeepsTheMode(Situation s, FailoverRequest request) {
+    /** Refuses a switchover or failover in a mode that only Patroni supports, unless a candidate runs Patroni. */
+    private static Optional<String> checkUnsupportedMode(Situation s, FailoverRequest request) {
         List<String> modes = s.settings().unsupported();
         boolean anotherCould = s.cluster().members().stream()
-                .filter(m -> !m.name().equals(s.me()) && !m.isOfThisProgram())
+                .filter(m -> !m.name().equals(s.me()) && !m.runsPgregent())
                 .anyMatch(m -> request.candidate().isEmpty() || request.names(m.name()));
         return modes.isEmpty() || anotherCould
                 ? Optional.empty()
                 : Optional.of(
-                        "%s: no member could lead with %s in the dynamic configuration, which comes with a later version"
-                                .formatted(request.words(), String.join(", ", modes)));
+                        "%s: no member can become the leader, because this version does not support %s in the dynamic configuration"
+                                .formatted(request.description(), String.join(", ", modes)));
     }
 
     static String notPossible(FailoverRequest request, String why) {
-        return "%s: no healthy members found, %s is not possible: %s".formatted(request.words(), request.verb(), why);
+        return "%s: no healthy members found, %s is not possible: %s"
+                .formatted(request.description(), request.verb(), why);
     }
 
-    static Optional<Decision> clear(Situation s, String why) {
+    static Optional<Decision> deleteRequest(Situation s, String why) {
         return s.then(
                 new Action.ClearFailover(s.request().orElseThrow().version()),
                 why,
-                s.memory().with(s.memory().handover().calledOff()));
+                s.memory().with(s.memory().handover().cancelled()));
     }
 
-    static Optional<Decision> ask(Situation s, FailoverRequest request, List<NodeName> whom, Memory next) {
+    static Optional<Decision> queryMembers(Situation s, FailoverRequest request, List<NodeName> members, Memory next) {
         if (s.node().peers().pending()) {
-            return s.thenSoon(request.words() + ": waiting for the members' answers", next, SOON);
+            return s.thenSoon(
+                    request.description() + ": waiting for the other members' answers to the status query", next, SOON);
         }
-        return s.then(new Action.AskPeers(whom), request.words() + ": asking how far they are: " + whom, next);
+        return s.then(
+                new Action.AskPeers(members),
+                request.description() + ": querying the WAL positions of " + members,
+                next);
     }
 
-    /** The first checkpoint is written while clients can still write. So the second one, of the shutdown, is short. */
-    private static Optional<Decision> go(Situation s, FailoverRequest request, NodeName candidate) {
+    /** Starts the next switchover step: test the connection to the candidate, run CHECKPOINT, stop PostgreSQL. */
+    private static Optional<Decision> runNextStep(Situation s, FailoverRequest request, NodeName candidate) {
         Optional<Upstream> address = s.cluster().member(candidate).flatMap(MemberView::asUpstream);
         if (request.isSwitchover()
                 && address.isPresent()
                 && s.memory().handover().progress().isEmpty()) {
             return s.start(
                     new Action.AskUpstream(address.get()),
-                    "%s: checking that standbys can connect to %s".formatted(request.words(), candidate),
-                    at(s, Phase.CONNECT).withoutFailure(TaskKind.ASK_UPSTREAM));
+                    "%s: checking that standbys can connect to %s".formatted(request.description(), candidate),
+                    enterPhase(s, Phase.CONNECT).withoutFailure(TaskKind.ASK_UPSTREAM));
         }
         if (!s.isHandingOver(Phase.CHECKPOINT)) {
             return s.start(
                     new Action.Checkpoint(),
-                    request.words() + ": writing a checkpoint before stopping",
-                    at(s, Phase.CHECKPOINT).withoutFailure(TaskKind.CHECKPOINT));
+                    request.description() + ": running a checkpoint before stopping PostgreSQL",
+                    enterPhase(s, Phase.CHECKPOINT).withoutFailure(TaskKind.CHECKPOINT));
         }
         return s.start(
                 new Action.StopPostgres(false),
-                request.words() + ": demoting myself",
-                // A start that failed before this hand-over says nothing about taking it back.
-                at(s, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY));
+                request.description() + ": demoting myself",
+                // Reset the failure counts, so that a failed switchover has all attempts to restart the primary.
+                enterPhase(s, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY));
     }
 
-    private static Memory at(Situation s, Phase phase) {
+    private static Memory enterPhase(Situation s, Phase phase) {
         return s.memory()
                 .with(s.memory()
                         .handover()
                         .at(Successor.phase(s, phase, s.request().map(Versioned::version))));
     }
 
-    // --- after the stop was asked for --------------------------------------------------------------------------------
-
     /**
-     * When pg_control says "shut down", nothing more is written, although the postmaster may still send and archive WAL. So the
-     * key can be released then.
+     * Releases the leader key, or rolls the handover back. Once pg_control shows "shut down", no more WAL is written,
+     * so the key can be released even while the postmaster is still sending and archiving WAL.
      */
-    static Optional<Decision> stopped(Situation s) {
+    static Optional<Decision> afterShutdown(Situation s) {
         Optional<HandoverMemory.Progress> handover =
                 s.memory().handover().progress().filter(h -> h.phase() == Phase.STOP || h.phase() == Phase.CONFIRM);
         if (handover.isEmpty() || !s.iLead() || s.node().shutdownRequested()) {
@@ -259,29 +260,29 @@ final class Handover {
         if (!stopping && !s.postgres().isStopped()) {
             return notStopping(s);
         }
-        Optional<Control> end = Successor.end(s, handover);
+        Optional<Control> end = Successor.cleanShutdown(s, handover);
         if (end.isEmpty()
                 && !stopping
                 && isFailover(s)
                 && !s.paused()
-                && s.order().orElseThrow().version().equals(handover.get().version())) {
-            return s.then(new Action.Wait(), "manual failover: PostgreSQL did not end cleanly", calledOff(s));
+                && s.dueRequest().orElseThrow().version().equals(handover.get().version())) {
+            return s.then(new Action.Wait(), "manual failover: PostgreSQL did not shut down cleanly", abandon(s));
         }
         if (end.isEmpty()) {
             return stopping
                     ? Optional.empty()
-                    : Successor.afterStopTimeout(s).or(() -> takeBack(s, "PostgreSQL did not end cleanly"));
+                    : Successor.afterStopTimeout(s).or(() -> beginRollback(s, "PostgreSQL did not shut down cleanly"));
         }
-        Optional<FailoverRequest> request = s.order()
+        Optional<FailoverRequest> request = s.dueRequest()
                 .filter(r -> r.version().equals(handover.get().version()))
                 .map(Versioned::value);
         if (request.isEmpty()) {
-            return stopping ? Optional.empty() : takeBack(s, "the request was withdrawn");
+            return stopping ? Optional.empty() : beginRollback(s, "the request was withdrawn");
         }
         if (s.paused() && request.get().candidate().isEmpty()) {
             return stopping
                     ? Optional.empty()
-                    : takeBack(s, "paused meanwhile, and in pause only who is named may lead");
+                    : beginRollback(s, "the cluster has been paused, and a switchover then requires a named candidate");
         }
         return confirm(s, handover.get(), request.get(), end.get());
     }
@@ -289,33 +290,36 @@ final class Handover {
     private static Optional<Decision> confirm(
             Situation s, HandoverMemory.Progress handover, FailoverRequest request, Control end) {
         List<NodeName> candidates = Successor.candidates(s, request);
-        Optional<NodeName> successor = fresh(s) ? Successor.whole(s, candidates, end) : Optional.empty();
+        Optional<NodeName> successor =
+                hasRecentResponses(s) ? Successor.firstWithAllWal(s, candidates, end) : Optional.empty();
         if (successor.isPresent()) {
             return s.then(
                     new Action.HandOver(end.checkpoint(), Successor.statusVersion(s)),
-                    "%s: %s has all up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(request.words(), successor.get(), end.checkpoint()),
+                    "%s: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
+                            .formatted(request.description(), successor.get(), end.checkpoint()),
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
         if (handover.phase() == Phase.CONFIRM
-                && s.now().since(handover.sinceNanos()).compareTo(Successor.PATIENCE) > 0) {
-            return takeBack(
+                && s.now().since(handover.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT) > 0) {
+            return beginRollback(
                     s,
-                    "within %d s no member could show that it has the shutdown checkpoint at %s"
-                            .formatted(Successor.PATIENCE.toSeconds(), end.checkpoint()));
+                    "no member confirmed within %d s that it has received the shutdown checkpoint at %s"
+                            .formatted(Successor.CONFIRM_TIMEOUT.toSeconds(), end.checkpoint()));
         }
-        Memory next = handover.phase() == Phase.STOP ? at(s, Phase.CONFIRM) : s.memory();
-        return candidates.isEmpty() || Successor.wereJustAsked(s)
-                ? s.thenSoon(request.words() + ": waiting until a member has the shutdown checkpoint", next, SOON)
-                : ask(s, request, candidates, next);
+        Memory next = handover.phase() == Phase.STOP ? enterPhase(s, Phase.CONFIRM) : s.memory();
+        return candidates.isEmpty() || Successor.wereJustQueried(s)
+                ? s.thenSoon(
+                        request.description() + ": waiting until a member has received the shutdown checkpoint",
+                        next,
+                        SOON)
+                : queryMembers(s, request, candidates, next);
     }
 
-    /** The members answered after this request was seen, and at most 2 s ago. */
-    private static boolean fresh(Situation s) {
+    private static boolean hasRecentResponses(Situation s) {
         return s.memory()
                 .handover()
                 .request()
-                .map(r -> s.node().peers().countFor(r.sinceNanos(), s.now()))
+                .map(r -> s.node().peers().areFresh(r.sinceNanos(), s.now()))
                 .orElse(false);
     }
 
@@ -323,10 +327,10 @@ final class Handover {
         String why = "PostgreSQL did not stop" + s.lastFailure(TaskKind.STOP);
         if (s.postgres().isPrimary()) {
             return s.request().isPresent()
-                    ? clear(s, s.request().get().value().words() + ": " + why)
+                    ? deleteRequest(s, s.request().get().value().description() + ": " + why)
                     : s.thenSoon(
-                            "handing over: " + why + ", and the request is gone",
-                            s.memory().with(s.memory().handover().calledOff()),
+                            "canceling the handover: " + why + ", and the request was withdrawn",
+                            s.memory().with(s.memory().handover().cancelled()),
                             SOON);
         }
         boolean checkpointing = s.postgres()
@@ -338,37 +342,37 @@ final class Handover {
                         .filter(failure -> failure.times() < STOPS_MAX)
                         .isPresent();
         if (checkpointing && !isFailover(s)) {
-            return s.start(new Action.StopPostgres(false), "handing over: waiting for the shutdown checkpoint");
+            return s.start(
+                    new Action.StopPostgres(false), "switchover: waiting for the shutdown checkpoint to complete");
         }
-        // PostgreSQL cannot be told to give up a shutdown. A switchover starts it again, and a failover goes on.
+        // PostgreSQL cannot cancel a shutdown, so force it to finish. A switchover then restarts the primary; a
+        // failover continues.
         return s.start(
                 new Action.StopPostgres(true),
-                "handing over: " + why + ": ending it at once",
-                isFailover(s) && !s.paused() ? calledOff(s) : at(s, Phase.TAKE_BACK));
+                "handover: " + why + ": forcing an immediate shutdown",
+                isFailover(s) && !s.paused() ? abandon(s) : enterPhase(s, Phase.TAKE_BACK));
     }
 
-    // --- back again ------------------------------------------------------------------------------------------------
-
-    private static Optional<Decision> takeBack(Situation s, String why) {
-        Memory next = at(s, Phase.TAKE_BACK);
-        String because = "taking the hand-over back: " + why;
+    private static Optional<Decision> beginRollback(Situation s, String why) {
+        Memory next = enterPhase(s, Phase.TAKE_BACK);
+        String because = "rolling back the handover: " + why;
         return s.postgres().isStopped()
-                ? takenBack(s, next, because)
+                ? continueRollback(s, next, because)
                 : s.start(new Action.StopPostgres(true), because, next);
     }
 
-    /** The key was never released, so no other node can have become primary. */
-    static Optional<Decision> takenBack(Situation s) {
+    /** Restarts the primary after a failed handover. This is safe because the leader key was never released. */
+    static Optional<Decision> continueRollback(Situation s) {
         if (!s.isHandingOver(Phase.TAKE_BACK)
                 || !s.iLead()
                 || s.busy()
                 || !s.postgres().isStopped()) {
             return Optional.empty();
         }
-        return takenBack(s, s.memory(), "taking the hand-over back");
+        return continueRollback(s, s.memory(), "rolling back the handover");
     }
 
-    private static Optional<Decision> takenBack(Situation s, Memory next, String why) {
+    private static Optional<Decision> continueRollback(Situation s, Memory next, String why) {
         String version = next.handover().progress().orElseThrow().version();
         boolean stillAsked = s.request().map(r -> r.version().equals(version)).orElse(false);
         if (stillAsked) {
@@ -380,16 +384,19 @@ final class Handover {
                 .orElse(0);
         if (failed < STARTS_MAX && s.backingOff(TaskKind.START_PRIMARY)) {
             return s.thenSoon(
-                    why + ": waiting before the next try" + s.lastFailure(TaskKind.START_PRIMARY), next, SOON);
+                    why + ": waiting before the next attempt to start PostgreSQL"
+                            + s.lastFailure(TaskKind.START_PRIMARY),
+                    next,
+                    SOON);
         }
         if (failed >= STARTS_MAX) {
             return s.then(
                     new Action.Wait(),
                     why + ": PostgreSQL does not start" + s.lastFailure(TaskKind.START_PRIMARY),
-                    next.with(next.handover().calledOff()));
+                    next.with(next.handover().cancelled()));
         }
         if (!s.guardCovers()) {
-            return s.thenSoon(why + ": waiting for the guard to have the deadline", next, SOON);
+            return s.thenSoon(why + ": waiting for the guard to confirm the lease deadline", next, SOON);
         }
         Optional<Decision> announcing = s.announceStart(next);
         return announcing.isPresent()
@@ -397,16 +404,14 @@ final class Handover {
                 : s.start(new Action.StartPrimary(), why + ": starting as primary again", next);
     }
 
-    // --- after the key is released -----------------------------------------------------------------------------------
-
-    static Optional<Decision> handedOver(Situation s) {
+    static Optional<Decision> awaitNewLeader(Situation s) {
         boolean justNow = s.memory()
                 .handover()
                 .doneNanos()
-                .map(at -> s.now().since(at).compareTo(SUCCESSOR) < 0)
+                .map(at -> s.now().since(at).compareTo(NEW_LEADER_TIMEOUT) < 0)
                 .orElse(false);
         return justNow && s.nobodyLeads() && s.postgres().isStopped()
-                ? s.waitBecause("handed over: waiting for the next leader", SOON)
+                ? s.waitBecause("released the leader key: waiting for the new leader to acquire it", SOON)
                 : Optional.empty();
     }
 }

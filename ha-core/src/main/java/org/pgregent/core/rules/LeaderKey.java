@@ -22,17 +22,18 @@ import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 
-/** The leader key: kept on a lease that is renewed, and moved to a new lease after a restart of the agent or a change of ttl. */
+/** The rules that renew the leader key's lease, and move the key to a new lease after a restart or a ttl change. */
 final class LeaderKey {
 
     private LeaderKey() {}
 
     /**
-     * One write replaces the key, so that no other node can take it in between. Not with an empty data folder, and not with one
-     * that was copied from another machine: the PostgreSQL there may write until the former lease ends.
+     * Moves the leader key from this node's former lease to the current one in a single write, so that no other node
+     * can acquire it in between. This is not done if the data directory is empty or was copied from another machine,
+     * because the original PostgreSQL may accept writes until the former lease expires.
      */
-    static Optional<Decision> formerSelf(Situation s) {
-        if (!s.myFormerSelfLeads()
+    static Optional<Decision> moveToCurrentLease(Situation s) {
+        if (!s.holdsKeyOnFormerLease()
                 || !s.hasData()
                 || !s.leaseHasTime()
                 || s.node().shutdownRequested()) {
@@ -41,18 +42,18 @@ final class LeaderKey {
         if (s.node().membership().copied()) {
             return s.postgres().isStopped()
                     ? s.waitBecause(
-                            "this node's data is a backup or a copy from another machine, and the leader key may be that of the original: waiting for its lease to end",
+                            "the data directory was restored or copied from another machine, which may still hold the leader key under this name: waiting for its lease to expire",
                             Duration.ofSeconds(1))
                     : Optional.empty();
         }
         return s.then(
                 new Action.TakeOverLeadership(s.cluster().leader().orElseThrow().version()),
-                "I am the leader but not owner of the lease: moving the key from my former lease to the present one");
+                "I am the leader but not owner of the lease: moving the key from my former lease to the current one");
     }
 
     /**
-     * The leader goes on as after a restart of the agent: the guard keeps the deadline of the former lease until {@link #formerSelf} has
-     * moved the key. That takes several requests, so it begins only after a recent renewal, which a slow DCS does not allow.
+     * Requests a new lease after ttl has changed. Moving the leader key to it takes several DCS requests, which must
+     * finish before the old lease expires. So this starts only right after a renewal, and never while the DCS is slow.
      */
     static Optional<Decision> ttlChanged(Situation s) {
         if (!s.iLead()
@@ -60,7 +61,7 @@ final class LeaderKey {
                 || !s.postgres().isPrimary()
                 || !s.guardCovers()
                 || s.failsafe().outage().isPresent()
-                || s.order().isPresent()) {
+                || s.dueRequest().isPresent()) {
             return Optional.empty();
         }
         Duration sinceRenewal = s.now().since(s.lease().renewedNanos().orElseThrow());
@@ -71,49 +72,52 @@ final class LeaderKey {
                 ? Optional.empty()
                 : s.then(
                         new Action.ReplaceLease(),
-                        "ttl is %d s now: getting another lease for the leader key"
+                        "ttl is %d s now: requesting a new lease for the leader key"
                                 .formatted(s.settings().ttl().toSeconds()),
                         s.memory().with(s.memory().leader().adopting()));
     }
 
-    static Optional<Decision> keepTheKey(Situation s) {
-        if (!s.iLead() || endedLeading(s) || s.memory().leader().letsLeaseEnd()) {
+    static Optional<Decision> renew(Situation s) {
+        if (!s.iLead() || isExiting(s) || s.memory().leader().letsLeaseExpire()) {
             return Optional.empty();
         }
         boolean due = s.memory()
                 .leader()
-                .lastKept()
+                .lastRenewal()
                 .map(kept -> s.now().isAtOrAfter(kept + s.longestSleep().toNanos()))
                 .orElse(true);
         Optional<HistoryUpdate> history = history(s);
         boolean arm = (!s.paused() || s.guardedInPause()) && s.node().guard().alive();
         boolean armed = !arm || s.guardCovers();
-        // Each pass begins with a renewal if that is due. If passes are slow, such as with a silent PostgreSQL, this
-        // would be due in every one of them, and no other rule would ever decide.
-        boolean othersFirst = s.memory().leader().keptLast() && s.leaseHasTime();
-        // The same holds if a failsafe round precedes every renewal. The members are bound until that round's deadline,
-        // so the guard may keep it for one more cycle.
+        // If HA cycles are slow, for example because PostgreSQL hangs, a renewal is due in every cycle and would starve
+        // the other rules. So skip it if the previous cycle renewed the lease.
+        boolean othersFirst = s.memory().leader().justRenewed() && s.leaseHasTime();
+        // In failsafe mode, the guard's deadline may be later than the lease expiry. That is safe, because the members
+        // promised not to promote until then, so correct it in the next cycle and run the other rules now.
         boolean armedByRound = othersFirst
                 && s.failsafe().key().settled()
                 && s.node().guard().outlives(s.lease().writeRight());
         if ((!due || othersFirst) && history.isEmpty() && (armed || armedByRound)) {
             return Optional.empty();
         }
-        Memory kept = s.memory().with(s.memory().leader().keptAt(s.now().monotonicNanos()));
+        Memory kept = s.memory().with(s.memory().leader().renewedAt(s.now().monotonicNanos()));
         Action keep = new Action.KeepLeadership(arm, status(s), history);
-        // The next pass follows at once: this renewal used the time until the next one is due.
-        return s.then(keep, sentence(s), kept);
+        // Start the next HA cycle immediately, because this one was spent on the renewal.
+        return s.then(keep, describe(s), kept);
     }
 
-    /** PostgreSQL is stopped and the agent ends: to keep the key would only delay the next leader. */
-    private static boolean endedLeading(Situation s) {
+    /**
+     * Returns whether the agent is exiting and PostgreSQL has stopped. The lease is then no longer renewed, because
+     * that would only delay the next leader.
+     */
+    private static boolean isExiting(Situation s) {
         return s.node().shutdownRequested() && s.postgres().isStopped() && !s.busy();
     }
 
-    private static String sentence(Situation s) {
+    private static String describe(Situation s) {
         if (s.busy()) {
             return "updated leader lock during "
-                    + s.node().runningTask().orElseThrow().kind().words();
+                    + s.node().runningTask().orElseThrow().kind().description();
         }
         return s.isInLeadersRole()
                 ? "no action. I am (%s), the leader with the lock".formatted(s.me())
@@ -128,7 +132,7 @@ final class LeaderKey {
         Map<String, Lsn> slots = new LinkedHashMap<>();
         SortedSet<String> retain = new TreeSet<>();
         if (s.postgres().rejectsAgent()) {
-            // The slots cannot be read now, so they stay as last published.
+            // The slots cannot be queried now, so keep the positions that were last published.
             s.cluster().status().map(Versioned::value).ifPresent(last -> {
                 slots.putAll(last.slots());
                 retain.addAll(last.retainSlots());
@@ -145,16 +149,16 @@ final class LeaderKey {
             s.postgres().slots().stream()
                     .filter(slot -> slot.physical() && published.contains(slot.name()))
                     .forEach(slot -> slot.restartLsn().ifPresent(lsn -> slots.put(slot.name(), lsn)));
-            // The leader has no slot of its own name, and the others have one.
+            // The leader has no slot for itself, so publish its WAL position for the slot that standbys keep for it.
             optime.filter(lsn -> published.contains(s.me().slotName()))
                     .ifPresent(lsn -> slots.put(s.me().slotName(), lsn));
         }
         StatusUpdate update = new StatusUpdate(
                 optime, slots, List.copyOf(retain), s.cluster().status().map(Versioned::version));
-        return alreadyThere(s, update) ? Optional.empty() : Optional.of(update);
+        return isPublished(s, update) ? Optional.empty() : Optional.of(update);
     }
 
-    private static boolean alreadyThere(Situation s, StatusUpdate update) {
+    private static boolean isPublished(Situation s, StatusUpdate update) {
         Optional<StatusView> now = s.cluster().status().map(Versioned::value);
         return now.isPresent()
                 && now.get().optime().equals(update.optime())
@@ -162,7 +166,7 @@ final class LeaderKey {
                 && now.get().retainSlots().equals(update.retainSlots());
     }
 
-    /** Number and position must match: a former leader may have written a line of the same number. */
+    /** Returns whether /history ends with this node's last timeline switch, comparing both number and LSN. */
     private static boolean endsWith(List<HistoryEntry> onRecord, List<HistoryLine> lines) {
         if (onRecord.isEmpty()) {
             return false;
@@ -174,8 +178,8 @@ final class LeaderKey {
     }
 
     /**
-     * Readers of the history key take the last line's number plus one for the present timeline. Example: number 14 was taken by a promotion
-     * that came to nothing, and this primary went from 13 to 15. Then 14 gets a line, too.
+     * Adds entries for timeline numbers that a failed promotion reserved but never used, because readers of the
+     * /history key take the last entry's number plus one as the current timeline.
      */
     private static List<HistoryLine> withSkippedNumbers(List<HistoryLine> history, long present) {
         List<HistoryLine> lines = new ArrayList<>();
@@ -191,8 +195,8 @@ final class LeaderKey {
     }
 
     /**
-     * Written as soon as there is a new line, because other nodes compare their timeline with this key. Times and leaders of
-     * former lines are kept; the new line gets this node's name.
+     * Returns the update of the /history key, if there is a new timeline. It is written at once, because other nodes
+     * compare their timeline with it. Existing entries keep their time and leader; the new entry names this node.
      */
     private static Optional<HistoryUpdate> history(Situation s) {
         PostgresView pg = s.postgres();

@@ -14,7 +14,7 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 
-/** This node has the leader key, and its PostgreSQL runs: it is promoted, and completes the keys in the store. */
+/** The rules that promote the holder of the leader key and then write any missing cluster keys to the DCS. */
 final class Promotion {
 
     private Promotion() {}
@@ -24,27 +24,26 @@ final class Promotion {
             return Optional.empty();
         }
         boolean failed = s.memory().failure(TaskKind.PROMOTE).isPresent();
-        if (s.paused() && s.node().promotionAsked() && !failed) {
+        if (s.paused() && s.node().promotionRequested() && !failed) {
             return s.waitBecause(
-                    "PostgreSQL was asked to promote and has not done so yet; if it never does, restart it or resume",
+                    "the requested promotion has not completed yet; if it never does, restart PostgreSQL or run 'regentctl resume'",
                     Duration.ofSeconds(1));
         }
-        if (s.node().promotionAsked()) {
-            // PostgreSQL may still become primary. As that cannot be called off, it is stopped before another node may
-            // lead.
+        if (s.node().promotionRequested()) {
+            // A promotion cannot be canceled and may still complete, so stop PostgreSQL before releasing the key.
             return s.start(
                     new Action.StopPostgres(true),
                     "promotion failed and may still happen: stopping PostgreSQL" + s.lastFailure(TaskKind.PROMOTE));
         }
-        if (s.paused() && !s.leadsByOrder()) {
+        if (s.paused() && !s.leadsByRequest()) {
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
                     "removed leader lock because postgres is not running as primary");
         }
         if (failed) {
-            Optional<Decision> order = orderFailed(s);
-            if (order.isPresent()) {
-                return order;
+            Optional<Decision> withdrawal = withdrawFromRequest(s);
+            if (withdrawal.isPresent()) {
+                return withdrawal;
             }
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
@@ -52,9 +51,9 @@ final class Promotion {
                     s.lettingOthersRace().withoutFailure(TaskKind.PROMOTE));
         }
         if (s.memory().failure(TaskKind.PRE_PROMOTE).isPresent()) {
-            return forbidden(s);
+            return cancelAfterPrePromote(s);
         }
-        Optional<Decision> givenUp = BeforePromotion.giveUpUnlessStillWon(s);
+        Optional<Decision> givenUp = ElectionRecheck.releaseUnlessStillWinner(s);
         if (givenUp.isPresent()) {
             return givenUp;
         }
@@ -62,19 +61,20 @@ final class Promotion {
             return s.waitBecause(
                     s.paused()
                             ? "waiting to become primary after promote..."
-                            : "not promoting before the guard has the deadline",
+                            : "not promoting until the guard has confirmed the lease deadline",
                     Duration.ofMillis(200));
         }
-        // Example: n2 is promoted and its agent dies, a person deletes the leader key, and n3 takes it. Only this
-        // record tells n3 of n2.
-        if (!s.isOnRecordAsPrimary()) {
-            return s.waitBecause("not promoting before this node's member key says so", Duration.ofMillis(50));
+        // Announce the promotion in the member key first. Otherwise, if this agent died and an operator deleted the
+        // leader key, the next leader would not know of this primary.
+        if (!s.isPublishedAsPrimary()) {
+            return s.waitBecause(
+                    "not promoting until this node's member key announces the promotion", Duration.ofMillis(50));
         }
         if (s.settings().postgres().command("pre_promote").isPresent()
                 && !s.memory().promotion().allowed()) {
-            return s.start(new Action.PrePromote(), "asking the pre-promote script before the promotion");
+            return s.start(new Action.PrePromote(), "running the pre_promote script");
         }
-        Optional<Decision> preparing = SyncLeader.beforePromotion(s).or(() -> takeNextTimeline(s));
+        Optional<Decision> preparing = SyncLeader.beforePromotion(s).or(() -> reserveNextTimeline(s));
         if (preparing.isPresent()) {
             return preparing;
         }
@@ -85,23 +85,23 @@ final class Promotion {
         return s.start(
                 new Action.Promote(last, s.memory().promotion().nextTimeline().orElseThrow()),
                 "promoted self to leader by acquiring session lock" + behind,
-                s.memory().with(s.memory().promotion().checked(BeforePromotion.promotionCheck(s))));
+                s.memory().with(s.memory().promotion().checked(ElectionRecheck.promotionCheck(s))));
     }
 
     /**
-     * PostgreSQL begins the next timeline that it does not know. Example: n2 is promoted to timeline 2 and dies before n1 hears of that.
-     * Then n1 would begin another timeline 2, and neither pg_rewind nor a standby could tell the two apart.
+     * Reserves the next timeline number in the DCS before a promotion. Otherwise, if this node failed before others saw
+     * its new timeline, the next primary would reuse the number, and pg_rewind could not tell the two apart.
      */
-    private static Optional<Decision> takeNextTimeline(Situation s) {
+    private static Optional<Decision> reserveNextTimeline(Situation s) {
         Optional<Timeline> onRecord =
                 s.cluster().status().flatMap(status -> status.value().timeline());
         if (s.memory().promotion().nextTimeline().isPresent()
                 && s.memory().promotion().nextTimeline().equals(onRecord)) {
             return Optional.empty();
         }
-        // If the store has lost its data, only the members still know which timelines there were.
+        // If the DCS has lost its data, only the member keys show which timelines have been used.
         long last = Stream.concat(
-                        Stream.of(s.postgres().wal().timeline(), s.cluster().lastTimelineTaken()),
+                        Stream.of(s.postgres().wal().timeline(), s.cluster().highestReservedTimeline()),
                         s.cluster().members().stream().map(MemberView::timeline))
                 .flatMap(Optional::stream)
                 .mapToLong(Timeline::number)
@@ -110,61 +110,63 @@ final class Promotion {
         Timeline next = new Timeline(last + 1);
         return s.then(
                 new Action.RecordTimeline(next, Successor.statusVersion(s)),
-                "writing down that this node is about to begin timeline " + next,
+                "reserving timeline " + next + " in the DCS before the promotion",
                 s.memory().with(s.memory().promotion().beginning(next)));
     }
 
     /**
-     * An order whose promotion failed must not keep other nodes from leading. Of a switchover only the candidate's name is
-     * deleted: its rule that the next leader needs all WAL stays.
+     * Stops other nodes from waiting for this one after its promotion failed. A failover request is deleted. A
+     * switchover request is kept without its candidate, so that the next leader still needs the old leader's WAL.
      */
-    private static Optional<Decision> orderFailed(Situation s) {
-        Optional<Versioned<FailoverRequest>> order = standingFor(s);
-        if (order.isEmpty()) {
+    private static Optional<Decision> withdrawFromRequest(Situation s) {
+        Optional<Versioned<FailoverRequest>> pending = ownRequest(s);
+        if (pending.isEmpty()) {
             return Optional.empty();
         }
-        FailoverRequest request = order.get().value();
-        String version = order.get().version();
+        FailoverRequest request = pending.get().value();
+        String version = pending.get().version();
         if (!request.isSwitchover() || s.paused()) {
             return s.then(
                     new Action.ClearFailover(version),
-                    "promotion failed, and what was asked for with it" + s.lastFailure(TaskKind.PROMOTE));
+                    "promotion failed: canceling the requested " + request.description()
+                            + s.lastFailure(TaskKind.PROMOTE));
         }
         return request.candidate().isEmpty()
                 ? Optional.empty()
                 : s.then(
                         new Action.RewriteFailover(
                                 new FailoverRequest(request.leader(), Optional.empty(), Optional.empty()), version),
-                        "promotion failed: any other member that has all WAL may lead instead"
+                        "promotion failed: opening the switchover to any other member that has all WAL"
                                 + s.lastFailure(TaskKind.PROMOTE));
     }
 
-    /**
-     * pre_promote forbids the promotion, so the key is given up. In a switchover to this node it goes back to the old leader,
-     * which has all WAL.
-     */
-    private static Optional<Decision> forbidden(Situation s) {
+    /** Handles a failed pre_promote: reverses or cancels a pending request, otherwise releases the leader key. */
+    private static Optional<Decision> cancelAfterPrePromote(Situation s) {
         String why = "Promotion cancelled because the pre-promote script failed";
-        Optional<Versioned<FailoverRequest>> order = standingFor(s);
-        if (order.isPresent()) {
-            FailoverRequest request = order.get().value();
+        Optional<Versioned<FailoverRequest>> pending = ownRequest(s);
+        if (pending.isPresent()) {
+            FailoverRequest request = pending.get().value();
             boolean back = request.isSwitchover() && !request.isFrom(s.me()) && !s.paused();
             Action next = back
                     ? new Action.RewriteFailover(
                             new FailoverRequest(Optional.of(s.me().value()), request.leader(), Optional.empty()),
-                            order.get().version())
-                    : new Action.ClearFailover(order.get().version());
-            return s.then(next, why + (back ? ": handing back" : ", and with it what was asked for"));
+                            pending.get().version())
+                    : new Action.ClearFailover(pending.get().version());
+            return s.then(
+                    next,
+                    why
+                            + (back
+                                    ? ": switching back to the former leader"
+                                    : ": canceling the " + request.description()));
         }
         return s.then(new Action.ReleaseLeadership(Optional.empty()), why, s.lettingOthersRace());
     }
 
-    /** The order that this node took the key for. */
-    private static Optional<Versioned<FailoverRequest>> standingFor(Situation s) {
-        return s.order().filter(o -> s.leadsByOrder());
+    private static Optional<Versioned<FailoverRequest>> ownRequest(Situation s) {
+        return s.dueRequest().filter(o -> s.leadsByRequest());
     }
 
-    static Optional<Decision> fillIn(Situation s) {
+    static Optional<Decision> writeMissingKeys(Situation s) {
         if (!s.isInLeadersRole()) {
             return Optional.empty();
         }
@@ -187,24 +189,25 @@ final class Promotion {
         return checkpoint(s);
     }
 
-    /** pg_rewind on other nodes reads this node's timeline from its last checkpoint. */
+    /** Runs a checkpoint after the promotion, because pg_rewind reads the timeline from the last checkpoint. */
     private static Optional<Decision> checkpoint(Situation s) {
-        boolean told = s.postgres()
+        boolean checkpointed = s.postgres()
                 .control()
                 .map(c ->
                         s.postgres().wal().timeline().map(c.timeline()::equals).orElse(true))
                 .orElse(true);
-        // Without a login the task ends without a checkpoint, and must not be repeated in every cycle.
+        // If the agent cannot connect to PostgreSQL, the checkpoint task finishes without running CHECKPOINT. So repeat
+        // the task at most once per ttl, not in every HA cycle.
         boolean justTried = s.node()
                 .task()
                 .filter(t -> t.kind() == TaskKind.CHECKPOINT && t.phase() == TaskView.Phase.DONE)
                 .flatMap(TaskView::endedNanos)
                 .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
                 .isPresent();
-        if (!told && !justTried && !s.busy() && !s.backingOff(TaskKind.CHECKPOINT)) {
+        if (!checkpointed && !justTried && !s.busy() && !s.backingOff(TaskKind.CHECKPOINT)) {
             return s.start(
                     new Action.Checkpoint(),
-                    "promoted: writing a checkpoint, so that others can compare with this timeline"
+                    "running a checkpoint after the promotion, so that pg_rewind on other nodes sees the new timeline"
                             + s.lastFailure(TaskKind.CHECKPOINT));
         }
         return Optional.empty();

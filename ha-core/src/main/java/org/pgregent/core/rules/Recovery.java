@@ -15,23 +15,23 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Upstream;
 
-/** PostgreSQL is down or starting, and this node does not lead. */
+/** The rules for a non-leader whose PostgreSQL is down or starting, and for waiting out a DCS outage. */
 final class Recovery {
 
-    /** After each of these tasks PostgreSQL is down, and this agent starts it again. */
-    private static final Set<TaskKind> WAY_BACK = Set.of(
+    /** The tasks that leave PostgreSQL stopped and after which the agent must start it again. */
+    private static final Set<TaskKind> REJOIN_TASKS = Set.of(
             TaskKind.STOP, TaskKind.CRASH_RECOVERY, TaskKind.CHECK_DIVERGENCE, TaskKind.REWIND, TaskKind.REINITIALIZE);
 
     private Recovery() {}
 
-    static Optional<Decision> storeAway(Situation s) {
+    static Optional<Decision> waitForDcs(Situation s) {
         Duration soon = Duration.ofSeconds(1);
         if (s.paused()) {
             return s.waitBecause("DCS is not accessible", soon);
         }
         if (s.postgres().isPrimary() && s.leaseHasTime()) {
             return s.waitBecause(
-                    "DCS is not accessible; the lease runs for %d s more, then PostgreSQL is stopped"
+                    "DCS is not accessible; PostgreSQL will be stopped in %d s unless the lease can be renewed"
                             .formatted(s.lease()
                                     .writeRight()
                                     .leftAt(s.now().monotonicNanos())
@@ -56,7 +56,7 @@ final class Recovery {
         if (!s.paused() || !s.postgres().isStopped()) {
             return Optional.empty();
         }
-        if (s.anotherLeads() && (s.memory().handover().doneNanos().isPresent() || isHalfWayBack(s))) {
+        if (s.anotherLeads() && (s.memory().handover().doneNanos().isPresent() || isRejoining(s))) {
             return Optional.empty();
         }
         return s.iLead()
@@ -66,19 +66,19 @@ final class Recovery {
                 : s.waitBecause("postgres is not running");
     }
 
-    /** This agent stopped PostgreSQL to bring it back as a replica, and ends what it began in pause, too. */
-    private static boolean isHalfWayBack(Situation s) {
+    /** Returns whether the agent stopped PostgreSQL to rejoin as a standby, which it completes even if paused. */
+    private static boolean isRejoining(Situation s) {
         return s.node()
                 .task()
                 .filter(t -> t.phase() == TaskView.Phase.DONE)
-                .map(t -> WAY_BACK.contains(t.kind()))
+                .map(t -> REJOIN_TASKS.contains(t.kind()))
                 .orElse(false);
     }
 
     static Optional<Decision> starting(Situation s) {
         return s.postgres().process() == Process.STARTING
                 ? s.waitBecause("Still starting up as a standby.", Duration.ofSeconds(1))
-                        .map(wait -> s.nobodyLeads() ? wait.withRemedy(Remedies.NO_WAL_TO_OPEN) : wait)
+                        .map(wait -> s.nobodyLeads() ? wait.withRemedy(Remedies.NEEDS_WAL_TO_START) : wait)
                 : Optional.empty();
     }
 
@@ -87,20 +87,22 @@ final class Recovery {
             return Optional.empty();
         }
         Optional<Upstream> leader = s.leaderMember().flatMap(m -> m.asUpstream());
-        if (leader.isEmpty() || s.rival().isEmpty()) {
-            return s.waitBecause("waiting for the leader to say where to connect to", Duration.ofSeconds(1));
+        if (leader.isEmpty() || s.comparedLeader().isEmpty()) {
+            return s.waitBecause("waiting for the leader to publish its connection address", Duration.ofSeconds(1));
         }
-        Optional<Divergence> verdict = Following.verdict(s).map(RecoveryMemory.Verdict::divergence);
+        Optional<Divergence> verdict = Following.lastComparison(s).map(RecoveryMemory.DivergenceResult::divergence);
         Control control = s.postgres().control().orElse(null);
         if (control == null) {
-            return controlUnread(s);
+            return waitForControlFile(s);
         }
         boolean wasPrimary = control.wasPrimary() && !s.postgres().standbySignal();
         if (verdict.equals(Optional.of(Divergence.DIVERGED))) {
-            return (mayBeTwin(s, control) ? twin(s, control) : diverged(s, leader.get(), control))
+            return (mayHaveDuplicateTimeline(s, control)
+                            ? handleDuplicateTimeline(s, control)
+                            : diverged(s, leader.get(), control))
                     .map(decision -> decision.withRemedy(Remedies.DIVERGED));
         }
-        boolean doubtful = wasPrimary || verdict.isEmpty() && mayHaveLeftThePath(s, control);
+        boolean doubtful = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
         if (!doubtful || verdict.equals(Optional.of(Divergence.NONE))) {
             return startFollowing(s);
         }
@@ -108,15 +110,15 @@ final class Recovery {
     }
 
     /**
-     * As a rule a replica is compared while it runs. But it may have been stopped because of what an earlier comparison found, or
-     * by a former process of this agent, and a replica whose timeline has diverged cannot start.
+     * Whether a stopped standby must compare its timeline with the leader's before it starts. The comparison normally
+     * needs a running standby, but one that failed to start or is known to have diverged is compared while stopped.
      */
-    private static boolean mayHaveLeftThePath(Situation s, Control control) {
+    private static boolean mayHaveDiverged(Situation s, Control control) {
         if (s.memory().failure(TaskKind.CHECK_DIVERGENCE).isPresent()) {
             return false;
         }
         if (control.state().equals("shut down") && s.postgres().standbySignal()) {
-            // It was recovered in single-user mode before a pg_rewind that failed, and so has WAL of its own.
+            // Single-user crash recovery before a failed pg_rewind leaves this state; its WAL may have diverged.
             return true;
         }
         boolean comparable = control.wasPrimary() || control.minRecoveryEnd().isPresent();
@@ -129,18 +131,18 @@ final class Recovery {
                 && (foundBefore || s.memory().failure(TaskKind.START_REPLICA).isPresent());
     }
 
-    /** pg_control tells whether this was a primary, which may have WAL that others lack. */
-    static Optional<Decision> controlUnread(Situation s) {
+    /** Waits for pg_control, which shows whether this node was a primary and may have WAL that others lack. */
+    static Optional<Decision> waitForControlFile(Situation s) {
         return s.waitBecause(
-                "not starting PostgreSQL before pg_control is read"
-                        + s.postgres().trouble().map(t -> ": " + t).orElse(""),
+                "not starting PostgreSQL until pg_control can be read"
+                        + s.postgres().error().map(t -> ": " + t).orElse(""),
                 Duration.ofSeconds(1));
     }
 
     private static Optional<Decision> startFollowing(Situation s) {
         return s.backingOff(TaskKind.START_REPLICA)
                 ? s.waitBecause(
-                        "waiting before the next try to start" + s.lastFailure(TaskKind.START_REPLICA),
+                        "waiting before the next attempt to start PostgreSQL" + s.lastFailure(TaskKind.START_REPLICA),
                         Duration.ofSeconds(1))
                 : s.start(
                         new Action.StartReplica(s.wantedUpstream()),
@@ -148,8 +150,8 @@ final class Recovery {
     }
 
     /**
-     * A former primary may have WAL that no other node has. A crashed one is compared as it is: crash recovery would write a
-     * checkpoint, and so cause the divergence that the comparison looks for.
+     * Compares timelines before starting a former primary, which may have WAL that no other node has. A crashed primary
+     * is not recovered first, because crash recovery writes a checkpoint and would itself cause a divergence.
      */
     private static Optional<Decision> compareFirst(Situation s, Upstream leader) {
         if (!s.leaderIsUp()) {
@@ -166,14 +168,14 @@ final class Recovery {
                 new Action.CheckDivergence(leader),
                 "comparing timelines with leader %s before following it".formatted(leader.name())
                         + s.lastFailure(TaskKind.CHECK_DIVERGENCE),
-                s.memory().with(s.memory().recovery().comparing(s.rival())));
+                s.memory().with(s.memory().recovery().comparing(s.comparedLeader())));
     }
 
     private static Optional<Decision> diverged(Situation s, Upstream leader, Control control) {
-        String diverged = "this node's WAL left the path of leader %s".formatted(leader.name());
+        String diverged = "this node's WAL has diverged from leader %s".formatted(leader.name());
         boolean rewindable = s.settings().usePgRewind() && control.rewindable();
         boolean failedBefore = s.memory().failure(TaskKind.REWIND).isPresent();
-        // remove_data_directory_on_diverged_timelines counts if pg_rewind is impossible, and also if it failed.
+        // remove_data_directory_on_diverged_timelines applies both if pg_rewind is impossible and if it has failed.
         boolean mayRemove = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore)
                 || s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
         if (mayRemove && !s.paused()) {
@@ -184,12 +186,12 @@ final class Recovery {
         }
         if (!rewindable) {
             String cause = s.settings().usePgRewind()
-                    ? "pg_rewind needs wal_log_hints or data checksums, and this folder had neither"
-                    : "postgresql.use_pg_rewind is not switched on";
+                    ? "pg_rewind needs wal_log_hints or data checksums, and this data directory has neither"
+                    : "postgresql.use_pg_rewind is not enabled";
             return s.waitBecause(
-                    "%s; %s. The data folder is kept as it is: reinitialise this node, or allow pg_rewind or the removal of the"
+                    "%s; %s. The data directory is kept: run 'regentctl reinit', or allow pg_rewind or the removal of the"
                                     .formatted(diverged, cause)
-                            + " data folder in the dynamic configuration");
+                            + " data directory in the dynamic configuration");
         }
         if (!s.leaderIsUp()
                 || !s.leaderMember().map(m -> m.checkpointedAfterPromotion()).orElse(false)) {
@@ -198,7 +200,7 @@ final class Recovery {
         }
         if (s.backingOff(TaskKind.REWIND)) {
             return s.waitBecause(
-                    diverged + "; pg_rewind is tried again soon" + s.lastFailure(TaskKind.REWIND),
+                    diverged + "; pg_rewind will be retried shortly" + s.lastFailure(TaskKind.REWIND),
                     Duration.ofSeconds(1));
         }
         return s.start(
@@ -207,46 +209,51 @@ final class Recovery {
     }
 
     /**
-     * This node was promoted and died before it was on record. Another one was promoted from the same point, and PostgreSQL gave
-     * both timelines the same number: pg_rewind cannot tell them apart.
+     * Handles a timeline number that two nodes used, because this node failed before the DCS recorded its promotion.
+     * pg_rewind cannot repair that, so the node is reinitialized if that is allowed, and otherwise stays stopped.
      */
-    private static Optional<Decision> twin(Situation s, Control control) {
+    private static Optional<Decision> handleDuplicateTimeline(Situation s, Control control) {
         Optional<Upstream> leader = s.leaderMember().flatMap(MemberView::asUpstream);
         if (s.backingOff(TaskKind.REMOVE_DATA)) {
-            return s.waitBecause(twinOf(control) + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
+            return s.waitBecause(
+                    describeDuplicateTimeline(control) + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
         }
         return s.settings().removeDataOnDivergence() && !s.paused() && leader.isPresent()
                 ? s.start(
                         new Action.RemoveData(leader.get()),
-                        "reinitializing due to diverged timelines: " + twinOf(control))
-                : s.waitBecause(twinOf(control)
-                        + ", which pg_rewind cannot mend. The data directory is kept as it is: reinitialise this node, or allow"
-                        + " the removal of the data directory in the dynamic configuration. If the other one was this node under a former"
-                        + " name, delete the history key instead");
+                        "reinitializing due to diverged timelines: " + describeDuplicateTimeline(control))
+                : s.waitBecause(describeDuplicateTimeline(control)
+                        + ", which pg_rewind cannot repair. The data directory is kept: run 'regentctl reinit', or allow"
+                        + " the removal of the data directory in the dynamic configuration. If the other node was this node under a former"
+                        + " name, delete the /history key instead");
     }
 
-    private static String twinOf(Control control) {
-        return "this node and another one both began timeline %d, and the cluster went on with the other's"
+    private static String describeDuplicateTimeline(Control control) {
+        return "this node and another node both began timeline %d, and the cluster continued on the other node's version"
                 .formatted(control.latestTimeline().number());
     }
 
-    /** This was a primary on a timeline that another node began, according to the history key. It may also be a copy of that node. */
-    private static boolean mayBeTwin(Situation s, Control control) {
+    /**
+     * Returns whether this node was a primary on a timeline that the /history key attributes to another node. Either
+     * the timeline number was used twice, or the data directory is a copy of that node's.
+     */
+    private static boolean mayHaveDuplicateTimeline(Situation s, Control control) {
         return control.wasPrimary()
                 && !s.postgres().standbySignal()
                 && s.timelineBegunByAnother(control.latestTimeline());
     }
 
     /**
-     * A crashed primary is about to start as a standby without an upstream. If a transaction with more than 64 subtransactions was
-     * open, it would never accept connections, and neither might the other standbys. Only then does the task recover it in
-     * single-user mode, because the checkpoint makes it diverge if another node is promoted first.
+     * Runs crash recovery on a crashed primary that will start as a standby without an upstream. The task acts only if
+     * an open transaction had over 64 subtransactions, as standbys might then never accept connections. It is avoided
+     * otherwise, because it writes a checkpoint, which makes this node diverge if another node is promoted first.
      */
     private static Optional<Decision> recoverCrash(Situation s) {
         boolean crashed =
                 s.postgres().control().filter(Control::crashedAsPrimary).isPresent()
                         && !s.postgres().standbySignal();
-        // A failed task is repeated until it succeeds or another node leads: a start as a standby cannot be undone.
+        // Retry a failed crash recovery until another node becomes the leader. Once PostgreSQL has started as a
+        // standby, crash recovery as a primary is no longer possible.
         boolean checked = s.node()
                 .task()
                 .filter(last -> last.kind() == TaskKind.CRASH_RECOVERY && last.phase() == TaskView.Phase.DONE)
@@ -256,41 +263,40 @@ final class Recovery {
         }
         return s.backingOff(TaskKind.CRASH_RECOVERY)
                 ? s.waitBecause(
-                        "waiting before the next try of crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
+                        "waiting before retrying crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
                         Duration.ofSeconds(1))
                 : s.start(
                         new Action.RecoverCrash(),
-                        "doing crash recovery in a single user mode, unless PostgreSQL can open as a standby without it"
+                        "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby"
                                 + s.lastFailure(TaskKind.CRASH_RECOVERY));
     }
 
-    static Optional<Decision> startForTheRace(Situation s) {
+    static Optional<Decision> startForElection(Situation s) {
         if (!s.postgres().isStopped() || !s.hasData() || !s.nobodyLeads()) {
             return Optional.empty();
         }
         Control control = s.postgres().control().orElse(null);
         if (control == null) {
-            return controlUnread(s);
+            return waitForControlFile(s);
         }
         Optional<Decision> recovery = recoverCrash(s);
         if (recovery.isPresent()) {
             return recovery;
         }
-        if (s.anotherBeganThePresentTimeline() && mayBeTwin(s, control)) {
-            // As a standby it could no longer be recognized, and might win the election. No data is deleted while no
-            // node leads.
+        if (s.anotherBeganThePresentTimeline() && mayHaveDuplicateTimeline(s, control)) {
+            // Keep PostgreSQL stopped until there is a leader. Two different timelines may have this number, and as a
+            // running standby this node might win the election with the wrong one.
             return s.waitBecause(
-                    ("this data directory was a primary on timeline %s, which another node began. It is a copy of that node, or"
-                                    + " two nodes both began timeline %<s; it is not started before it can be compared with a leader."
-                                    + " If it has the only copy of the data, delete the history key")
+                    ("this data directory was a primary on timeline %s, which another node began. Either it is a copy of that node, or"
+                                    + " two nodes both began timeline %<s; PostgreSQL stays stopped until there is a leader to compare timelines with."
+                                    + " If this node has the only copy of the data, delete the /history key")
                             .formatted(control.latestTimeline()));
         }
         return s.backingOff(TaskKind.START_REPLICA)
                 ? s.waitBecause(
                         "failed to start postgres" + s.lastFailure(TaskKind.START_REPLICA), Duration.ofSeconds(1))
                 : s.start(
-                        // In failsafe mode the primary goes on without the leader key, and its commits may wait for
-                        // this node.
+                        // In failsafe mode keep the upstream, because its commits may wait for this standby.
                         new Action.StartReplica(s.postgres()
                                 .upstream()
                                 .filter(former ->

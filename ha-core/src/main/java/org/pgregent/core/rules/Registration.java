@@ -14,7 +14,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.FormerPrimary;
 
-/** The store has forgotten the cluster, or never knew it, and this node has its data. */
+/** Registers an existing data directory when the DCS has lost the cluster's keys or never had them. */
 final class Registration {
 
     private static final Duration SOON = Duration.ofSeconds(1);
@@ -22,8 +22,8 @@ final class Registration {
     private Registration() {}
 
     /**
-     * The store has no system identifier, and no node leads. Only a node that belonged to this cluster may speak for it. Example: n2 is a
-     * standby of n1, and only n2's agent runs, or its file names the wrong scope. Registered and promoted, n2 would be a second primary.
+     * Writes the system identifier to a missing initialize key. A standby does so only if it was a member of this
+     * cluster: if its primary has no agent or uses another scope, promoting it would create a second primary.
      */
     static Optional<Decision> registerAgain(Situation s) {
         Optional<Versioned<String>> key = s.cluster().initialize();
@@ -32,27 +32,29 @@ final class Registration {
                 || !s.nobodyLeads()
                 || s.postgres().systemId().isEmpty()
                 || key.isPresent() && !claimed
-                || Bootstrap.claimIsMine(s)) {
+                || Bootstrap.ownsInitializeKey(s)) {
             return Optional.empty();
         }
         SystemId id = s.postgres().systemId().get();
-        return claimed ? insteadOfTheClaim(s, id, key.get().version()) : register(s, id);
+        return claimed ? preemptBootstrap(s, id, key.get().version()) : register(s, id);
     }
 
-    private static Optional<Decision> insteadOfTheClaim(Situation s, SystemId id, String claim) {
+    private static Optional<Decision> preemptBootstrap(Situation s, SystemId id, String claim) {
         boolean mayRegister = s.postgres().isPrimary() || belongs(s, id);
         if (!mayRegister) {
-            // After a start as standby, a former primary could not be told from a standby that was never a member.
+            // Leave a stopped PostgreSQL stopped: once started as a standby, a former primary could not register.
             return s.postgres().isStopped()
-                    ? s.waitBecause("another node is making a new cluster: the data here stays as it is", SOON)
+                    ? s.waitBecause(
+                            "another node is bootstrapping a new cluster: leaving the local data directory unchanged",
+                            SOON)
                     : Optional.empty();
         }
-        Optional<Decision> there = s.postgres().isPrimary() ? Optional.empty() : upstreamIsThere(s);
+        Optional<Decision> there = s.postgres().isPrimary() ? Optional.empty() : waitIfUpstreamRuns(s);
         return there.or(() -> s.then(
                 new Action.RecordInitialize(id, Optional.of(claim)),
-                "a node without data is about to make a new cluster, and this node has the data of system ID %s: registering that"
+                "an empty node is about to bootstrap a new cluster, but this node has data: registering its system ID %s instead"
                         .formatted(id),
-                raceFromNowOn(s)));
+                resetElectionDelay(s)));
     }
 
     private static boolean belongs(Situation s, SystemId id) {
@@ -65,61 +67,63 @@ final class Registration {
                 || s.postgres().isStopped()
                         && !s.postgres().standbySignal()
                         && s.postgres().control().map(Control::wasPrimary).orElse(false);
-        // After pg_upgrade a person removes the initialize key alone. A blank store has lost its data, and this node
-        // has another folder.
+        // This node's system ID has changed. If the DCS still has other keys, assume pg_upgrade, after which only the
+        // initialize key is deleted. If the DCS is empty, assume that the data directory was replaced.
         Optional<SystemId> before = s.node().membership().here().filter(known -> !known.equals(id));
         boolean upgraded = wasPrimary && before.isPresent() && !s.cluster().isBlank();
-        Duration leaderless = s.now()
-                .since(s.memory().store().leaderlessSince().orElse(s.now().monotonicNanos()));
+        Duration leaderless =
+                s.now().since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()));
         boolean cascaded = s.postgres().upstream().filter(s.cluster()::isMember).isPresent();
-        // In half ttls: a node that belonged to the cluster comes before one whose data was never registered, or is of
-        // another cluster.
+        // The delay, in units of ttl/2, is shortest for known members, so that they write the initialize key first.
         int halves = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
-        Duration patience = s.settings().ttl().multipliedBy(halves).dividedBy(2);
-        // A running primary goes first: it has what the others may lack. They wait for it.
-        if (!s.postgres().isPrimary() && !upgraded && leaderless.compareTo(patience) <= 0) {
+        Duration delay = s.settings().ttl().multipliedBy(halves).dividedBy(2);
+        // A running primary registers without delay, because it may have WAL that the other nodes lack.
+        if (!s.postgres().isPrimary() && !upgraded && leaderless.compareTo(delay) <= 0) {
             return s.waitBecause("No initialize key in DCS; waiting for the primary to register", SOON);
         }
         boolean mistyped =
                 s.postgres().isStopped() && s.node().membership().elsewhere().equals(Optional.of(id));
         if (!belongs && (!wasPrimary || mistyped)) {
-            return stranger(s);
+            return exitAsNonMember(s);
         }
         if (upgraded
                 && (s.cluster().history().isPresent() || s.cluster().status().isPresent())) {
             return s.then(
                     new Action.ForgetFormerCluster(),
-                    "the data has system ID %s now, and %s before: deleting what the store tells of that"
+                    "the system ID is now %s and was %s before: deleting the former cluster's state from the DCS"
                             .formatted(id, before.get()));
         }
-        return (wasPrimary ? Optional.<Decision>empty() : upstreamIsThere(s))
+        return (wasPrimary ? Optional.<Decision>empty() : waitIfUpstreamRuns(s))
                 .or(() -> s.then(
                         new Action.ClaimInitialize(id.value()),
-                        "the store has no initialize key: registering system ID " + id,
-                        raceFromNowOn(s)));
+                        "the DCS has no initialize key: registering system ID " + id,
+                        resetElectionDelay(s)));
     }
 
-    /** The race waits until the members have written their keys, too: one of them may have more WAL. */
-    private static Memory raceFromNowOn(Situation s) {
-        return s.memory().with(s.memory().store().withLeaderlessSince(s.now().monotonicNanos()));
+    /** Restarts the election delay, so that members with more WAL have time to write their member keys. */
+    private static Memory resetElectionDelay(Situation s) {
+        return s.memory().with(s.memory().dcs().withLeaderlessSince(s.now().monotonicNanos()));
     }
 
-    private static Optional<Decision> stranger(Situation s) {
+    private static Optional<Decision> exitAsNonMember(Situation s) {
         boolean ofAnotherScope = s.node().membership().elsewhere().isPresent();
         String why = ofAnotherScope
                 ? "No initialize key in DCS and this node's data belongs to a cluster of another scope or namespace, aborting start"
                 : "No initialize key in DCS and PostgreSQL is running as replica, aborting start";
         String remedy =
-                ". PostgreSQL is left as it is. Start the agent on the primary first; if it runs, compare scope, namespace and the"
-                        + " store's address in its configuration with those of this node";
+                ". PostgreSQL was not touched. Start the agent on the primary first; if it is running, compare scope, namespace and the"
+                        + " DCS address in its configuration with those of this node";
         String renamed =
-                ". If they were changed on purpose for the whole cluster, delete the file 'cluster' in regent.state_dir";
+                ". If scope or namespace were changed on purpose for the whole cluster, delete the file 'cluster' in regent.state_dir";
         return s.then(new Action.End(1, why + remedy + (ofAnotherScope ? renamed : "")), why);
     }
 
-    /** Its primary may be a member in another store: then the address of the store is wrong here. A member of this store speaks for itself. */
-    private static Optional<Decision> upstreamIsThere(Situation s) {
-        Optional<String> ofAnother = FormerPrimary.isInAnotherStore(s);
+    /**
+     * Does not write the initialize key while this standby's upstream runs but is not a member in this DCS, because
+     * this node may have the wrong DCS address. An upstream that is a member writes the key itself.
+     */
+    private static Optional<Decision> waitIfUpstreamRuns(Situation s) {
+        Optional<String> ofAnother = FormerPrimary.checkOtherDcs(s);
         if (ofAnother.isPresent()) {
             return s.waitBecause("No initialize key in DCS, and " + ofAnother.get(), SOON);
         }
@@ -128,12 +132,12 @@ final class Registration {
             return Optional.empty();
         }
         String where = upstream.map(u -> u.host() + ":" + u.port()).orElse("its primary");
-        String there =
-                "No initialize key in DCS, and %s, which this replica follows, is there: not registering. Start the agent there, or compare"
+        String upstreamRuns =
+                "No initialize key in DCS, and this standby's upstream (%s) is running: not registering. Start the agent there, or compare"
                                 .formatted(where)
-                        + " the store's address in its configuration with this one's. If that PostgreSQL is no primary any more, stop it";
+                        + " its DCS address with this node's. If that server should no longer be a primary, stop it";
         if (s.postgres().isStreaming()) {
-            return s.waitBecause(there);
+            return s.waitBecause(upstreamRuns);
         }
         if (upstream.isEmpty()) {
             return Optional.empty();
@@ -147,9 +151,9 @@ final class Registration {
         if (asked.isEmpty()) {
             return s.start(
                     new Action.AskUpstream(upstream.get()),
-                    "No initialize key in DCS: asking %s, which this replica follows, before registering"
+                    "No initialize key in DCS: checking whether this standby's upstream (%s) is running before registering"
                             .formatted(where));
         }
-        return asked.get().phase() == TaskView.Phase.DONE ? s.waitBecause(there) : Optional.empty();
+        return asked.get().phase() == TaskView.Phase.DONE ? s.waitBecause(upstreamRuns) : Optional.empty();
     }
 }

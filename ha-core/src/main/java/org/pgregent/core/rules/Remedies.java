@@ -1,6 +1,6 @@
 package org.pgregent.core.rules;
 
-/** What an operator can do about a wait that has lasted for a minute. The warning has the cause in front of these sentences. */
+/** Advice for the operator, appended to the warning that the agent logs after a minute without progress. */
 final class Remedies {
 
     private static final String SERVER_LOG =
@@ -10,7 +10,7 @@ final class Remedies {
             "Check postgresql.data_dir: the directory must be empty or a data directory, and belong to the agent's user.";
 
     static final String BOOTSTRAP =
-            "Check with 'regentctl list' that a leader is running, and that its pg_hba.conf admits replication connections from this node.";
+            "Check with 'regentctl list' that a leader is running, and that its pg_hba.conf allows replication connections from this node.";
 
     static final String REGISTRATION =
             "Check scope, namespace and the address of the DCS. If they are correct, start the agent of the former primary.";
@@ -23,7 +23,7 @@ final class Remedies {
     static final String STANDBY_START = SERVER_LOG
             + " If replay makes no progress and the leader is healthy, replace this node's data with 'regentctl reinit'.";
 
-    static final String NO_WAL_TO_OPEN = SERVER_LOG
+    static final String NEEDS_WAL_TO_START = SERVER_LOG
             + " If replay has ended and the standby still accepts no connections, it needs WAL from a primary: start the former primary."
             + " If that is lost, run 'regentctl pause', 'pg_ctl promote' on the standby with the most WAL, and 'regentctl resume'.";
 
@@ -34,18 +34,18 @@ final class Remedies {
             "This standby does not stream, because its replay was paused. When you are done, run SELECT pg_wal_replay_resume() on it.";
 
     static final String DIVERGED =
-            "Unless you can remove that cause, replace this node's data with 'regentctl reinit'. Copy it first if it may have commits that the leader lacks.";
+            "If you cannot fix the cause, replace this node's data with 'regentctl reinit'. Back up the data directory first if it may have commits that the leader lacks.";
 
     static final String QUERY =
-            "Check postgresql.authentication.superuser, pg_hba.conf and max_connections; 'regentctl reload' makes the agent use a changed password. Until then it does not manage slots and synchronous standbys.";
+            "Check postgresql.authentication.superuser, pg_hba.conf and max_connections; 'regentctl reload' makes the agent use a changed password. Until the agent can connect, it does not manage slots or synchronous standbys.";
 
     static final String FAILSAFE =
             "Start a member of the /failsafe key. If the former primary is certainly down, you can delete that key instead.";
 
-    static final String PROMOTION = SERVER_LOG + " To let another member lead, stop this agent.";
+    static final String PROMOTION = SERVER_LOG + " To let another member become the leader, stop this agent.";
 
     static final String ELECTION =
-            "Run 'regentctl explain' to see why each member cannot lead. Start the missing members, or run 'regentctl failover' and accept the loss of what the candidate lacks.";
+            "Run 'regentctl explain' to see why no member is eligible. Start the missing members, or run 'regentctl failover' and accept the loss of the commits that the candidate lacks.";
 
     static final String STRICT =
             "Start a standby, or allow commits without one: regentctl edit-config -s synchronous_mode_strict=false";

@@ -9,8 +9,8 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.RestartMemory;
 import org.pgregent.core.decide.RestartMemory.Restarting;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.NodeOrder;
-import org.pgregent.core.model.NodeOrder.Placed;
+import org.pgregent.core.model.NodeRequest;
+import org.pgregent.core.model.NodeRequest.Submitted;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.RestartRequest;
@@ -18,43 +18,38 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Upstream;
 
-/**
- * Restarts by hand, now or at a time. The leader keeps its key meanwhile: the lease is renewed, and the guard covers the time in
- * which PostgreSQL is down.
- */
+/** The rules for immediate and scheduled restarts. A leader keeps the leader key while PostgreSQL restarts. */
 final class Restarts {
 
     private Restarts() {}
 
-    // --- what can be said at once ------------------------------------------------------------------------------------
-
-    static Optional<Decision> answered(Situation s) {
-        return ended(s).or(() -> s.node().orders().stream()
+    static Optional<Decision> replyToRequests(Situation s) {
+        return reportResult(s).or(() -> s.node().requests().stream()
                 .map(order -> answer(s, order))
                 .flatMap(Optional::stream)
                 .findFirst());
     }
 
-    private static Optional<Decision> answer(Situation s, Placed placed) {
-        if (placed.order() instanceof NodeOrder.Restart restart) {
+    private static Optional<Decision> answer(Situation s, Submitted placed) {
+        if (placed.request() instanceof NodeRequest.Restart restart) {
             return refusal(s, placed.id(), restart.request())
-                    .flatMap(why -> tell(s, placed.id(), false, why, s.memory()));
-        } else if (placed.order() instanceof NodeOrder.PlanRestart plan) {
+                    .flatMap(why -> reply(s, placed.id(), false, why, s.memory()));
+        } else if (placed.request() instanceof NodeRequest.PlanRestart plan) {
             return plan(s, placed.id(), plan);
-        } else if (placed.order() instanceof NodeOrder.CancelRestart) {
+        } else if (placed.request() instanceof NodeRequest.CancelRestart) {
             return s.memory().restart().planned().isPresent()
-                    ? tell(s, placed.id(), true, "scheduled restart deleted", planned(s, Optional.empty()))
-                    : tell(s, placed.id(), false, "no restarts are scheduled", s.memory());
+                    ? reply(s, placed.id(), true, "scheduled restart deleted", planned(s, Optional.empty()))
+                    : reply(s, placed.id(), false, "no restarts are scheduled", s.memory());
         }
         return Optional.empty();
     }
 
-    private static Optional<Decision> plan(Situation s, long order, NodeOrder.PlanRestart plan) {
+    private static Optional<Decision> plan(Situation s, long requestId, NodeRequest.PlanRestart plan) {
         return s.memory().restart().planned().isPresent()
-                ? tell(s, order, false, "Another restart is already scheduled", s.memory())
-                : tell(
+                ? reply(s, requestId, false, "Another restart is already scheduled", s.memory())
+                : reply(
                         s,
-                        order,
+                        requestId,
                         true,
                         "Restart scheduled",
                         planned(
@@ -67,37 +62,37 @@ final class Restarts {
         return s.memory().with(new RestartMemory(s.memory().restart().underWay(), plan));
     }
 
-    static Optional<Decision> tell(Situation s, long order, boolean done, String text, Memory next) {
-        return s.then(new Action.Answer(order, done, text), "a person is told: " + text, next);
+    static Optional<Decision> reply(Situation s, long requestId, boolean done, String text, Memory next) {
+        return s.then(new Action.Answer(requestId, done, text), "replying to the operator's request: " + text, next);
     }
 
-    private static Optional<String> refusal(Situation s, long order, RestartRequest request) {
+    private static Optional<String> refusal(Situation s, long requestId, RestartRequest request) {
         Optional<Restarting> underWay = s.memory().restart().underWay();
-        if (underWay.flatMap(Restarting::order).equals(Optional.of(order))) {
+        if (underWay.flatMap(Restarting::requestId).equals(Optional.of(requestId))) {
             return Optional.empty();
         }
         if (request.mismatch(s.postgres()).isPresent()) {
             return Optional.of("restart conditions are not satisfied");
         }
         return underWay.isPresent()
-                ? Optional.of(TaskKind.RESTART_PRIMARY.words() + " already in progress")
+                ? Optional.of(TaskKind.RESTART_PRIMARY.description() + " already in progress")
                 : objection(s);
     }
 
-    /** Why PostgreSQL cannot be restarted now, if so. */
     private static Optional<String> objection(Situation s) {
-        Optional<TaskKind> task = s.node().runningTask().map(TaskView::kind).filter(kind -> !kind.leavesItRunning());
+        Optional<TaskKind> task =
+                s.node().runningTask().map(TaskView::kind).filter(kind -> !kind.keepsPostgresRunning());
         if (task.isPresent()) {
-            return Optional.of(task.get().words() + " already in progress");
+            return Optional.of(task.get().description() + " already in progress");
         }
         if (s.node().shutdownRequested()) {
-            return Optional.of("this agent is ending");
+            return Optional.of("this agent is shutting down");
         }
         if (s.memory().handover().progress().isPresent()) {
             return Optional.of("switchover already in progress");
         }
         if (!s.hasData() || s.systemIdMismatch()) {
-            return Optional.of("there is no data folder of this cluster here");
+            return Optional.of("this node has no data directory that belongs to this cluster");
         }
         if (s.postgres().isStopped()) {
             return objectionToStart(s);
@@ -109,8 +104,8 @@ final class Restarts {
     }
 
     /**
-     * In pause the agent does not start PostgreSQL by itself. A stopped primary may have been replaced since, so a person has to
-     * decide.
+     * Returns why a restart request may not start a stopped PostgreSQL. It may do so only for a standby in maintenance
+     * mode; a stopped primary is refused, because another node may have been promoted since.
      */
     private static Optional<String> objectionToStart(Situation s) {
         if (!s.paused()) {
@@ -118,33 +113,32 @@ final class Restarts {
         }
         return s.postgres().control().map(c -> !c.wasPrimary()).orElse(false)
                 ? Optional.empty()
-                : Optional.of("postgres is not running, and was no replica: start it by hand, or resume");
+                : Optional.of(
+                        "postgres is not running and was not a standby: start it manually, or run 'regentctl resume'");
     }
 
-    /** A primary is only restarted if it may come back as primary; in pause, too. */
+    /** Returns why this primary must not be restarted: once stopped, it could not start as primary again. */
     private static Optional<String> objectionToPrimary(Situation s) {
         if (!s.cluster().reachable()) {
-            return Optional.of("the store does not answer, and without it a primary could not start again");
+            return Optional.of("the DCS is not accessible, so the primary could not be started again");
         }
         if (!s.iLead()) {
-            return Optional.of("this primary does not hold the leader key, so it could not start again");
+            return Optional.of("this primary does not hold the leader key, so it could not be started again");
         }
         return !s.node().guard().alive() && s.memory().fencing().guardTried().isPresent()
-                ? Optional.of("no guard can be started, and without it a primary could not start again")
+                ? Optional.of("the guard cannot be started, so the primary could not be started again")
                 : Optional.empty();
     }
 
-    // --- the restart ---
-
-    static Optional<Decision> ordered(Situation s) {
+    static Optional<Decision> handleRequest(Situation s) {
         if (s.busy()) {
             return Optional.empty();
         }
         if (s.memory().restart().underWay().isPresent()) {
             return stop(s, s.memory().restart().underWay().get());
         }
-        for (Placed placed : s.node().orders()) {
-            if (placed.order() instanceof NodeOrder.Restart restart) {
+        for (Submitted placed : s.node().requests()) {
+            if (placed.request() instanceof NodeRequest.Restart restart) {
                 return begin(
                         s,
                         new Restarting(
@@ -156,24 +150,24 @@ final class Restarts {
 
     private static Optional<Decision> begin(Situation s, Restarting restart) {
         boolean beingPromoted =
-                s.iLead() && s.postgres().isReplica() || s.node().promotionAsked();
-        if ((beingPromoted || isNeededInTheRace(s)) && !s.paused()) {
+                s.iLead() && s.postgres().isReplica() || s.node().promotionRequested();
+        if ((beingPromoted || isNeededInElection(s)) && !s.paused()) {
             return Optional.empty();
         }
         return s.postgres().isPrimary()
                 ? s.start(
                         new Action.Checkpoint(),
-                        "restart: writing a checkpoint before stopping",
+                        "restart: running a checkpoint before stopping PostgreSQL",
                         s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())))
                 : stop(s, restart);
     }
 
-    /** Example: the leader has ended, and n1 alone has its last WAL. If n1 restarted now, n2 would win without that WAL. */
-    private static boolean isNeededInTheRace(Situation s) {
+    /** Returns whether to delay this standby's restart, so that a node with less WAL cannot win the election. */
+    private static boolean isNeededInElection(Situation s) {
         Duration race = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
         return s.postgres().isReplica()
                 && s.memory()
-                        .store()
+                        .dcs()
                         .leaderlessSince()
                         .filter(at -> s.now().since(at).compareTo(race) < 0)
                         .isPresent();
@@ -185,11 +179,11 @@ final class Restarts {
         if (needed.isPresent()) {
             return needed;
         }
-        // An earlier failed start does not count as the end of this restart.
+        // Forget earlier start failures, so that they are not mistaken for the result of this restart.
         Memory next = s.memory()
                 .withoutFailure(TaskKind.START_PRIMARY, TaskKind.START_REPLICA)
                 .with(new RestartMemory(
-                        Optional.of(new Restarting(restart.order(), restart.timeout(), true)), Optional.empty()));
+                        Optional.of(new Restarting(restart.requestId(), restart.timeout(), true)), Optional.empty()));
         return s.postgres().mayBeWritable()
                 ? s.start(new Action.RestartPrimary(restart.timeout()), "restarting as primary, with the lock", next)
                 : s.start(new Action.RestartReplica(upstream(s), restart.timeout()), "restarting as a secondary", next);
@@ -201,8 +195,7 @@ final class Restarts {
                 : s.wantedUpstream().or(() -> s.postgres().upstream());
     }
 
-    /** The restart succeeded, failed, or was replaced by another task. */
-    private static Optional<Decision> ended(Situation s) {
+    private static Optional<Decision> reportResult(Situation s) {
         Optional<Restarting> restart = s.memory().restart().underWay();
         if (restart.isEmpty()) {
             return Optional.empty();
@@ -216,49 +209,46 @@ final class Restarts {
             return Optional.empty();
         }
         if (!restart.get().stopping() && !s.busy()) {
-            return objection(s).flatMap(why -> ended(s, restart.get(), false, why));
+            return objection(s).flatMap(why -> reportResult(s, restart.get(), false, why));
         }
         boolean done = restart.get().stopping()
                 && own.map(t -> t.phase() == TaskView.Phase.DONE).orElse(false);
         String failed = s.postgres().process() == Process.STARTING ? "postgres is still starting" : "restart failed";
-        return ended(s, restart.get(), done, done ? "restarted successfully" : failed);
+        return reportResult(s, restart.get(), done, done ? "restarted successfully" : failed);
     }
 
-    private static Optional<Decision> ended(Situation s, Restarting restart, boolean done, String text) {
+    private static Optional<Decision> reportResult(Situation s, Restarting restart, boolean done, String text) {
         Memory next = s.memory()
                 .with(new RestartMemory(Optional.empty(), s.memory().restart().planned()));
-        return restart.order().isPresent()
-                ? tell(s, restart.order().get(), done, text, next)
-                : s.then(new Action.Wait(), "the planned restart: " + text, next);
+        return restart.requestId().isPresent()
+                ? reply(s, restart.requestId().get(), done, text, next)
+                : s.then(new Action.Wait(), "scheduled restart: " + text, next);
     }
 
-    // --- without being asked -----------------------------------------------------------------------------------------
-
     /**
-     * The primary has more max_connections or the like than this replica, so replay has paused: the replica would fall behind and
-     * could not be promoted. It is restarted with what it needs. After that it tells less WAL than it has until all is replayed;
-     * so it takes part in a race first, and a winner repeats its check before the restart.
+     * Restarts a standby whose replay has paused because max_connections or a similar parameter is lower than on the
+     * primary. A restarted standby reports too low a WAL position at first. So the restart waits until there is a
+     * leader, and if that is this node, it first verifies that it would still win the election.
      */
-    static Optional<Decision> forReplay(Situation s) {
-        Optional<String> shortage = s.postgres().wal().shortage();
+    static Optional<Decision> restartForReplay(Situation s) {
+        Optional<String> shortage = s.postgres().wal().insufficientSettings();
         boolean mayRestart = !s.nobodyLeads()
                 && s.postgres().isReplica()
-                && !s.node().promotionAsked()
+                && !s.node().promotionRequested()
                 && !s.backingOff(TaskKind.RESTART_REPLICA);
         if (shortage.isEmpty() || !mayRestart) {
             return Optional.empty();
         }
         Memory next = s.iLead()
-                ? s.memory().with(s.memory().promotion().checked(BeforePromotion.promotionCheck(s)))
+                ? s.memory().with(s.memory().promotion().checked(ElectionRecheck.promotionCheck(s)))
                 : s.memory();
-        Optional<Decision> lost = s.iLead() ? BeforePromotion.giveUpUnlessStillWon(s) : Optional.empty();
+        Optional<Decision> lost = s.iLead() ? ElectionRecheck.releaseUnlessStillWinner(s) : Optional.empty();
         return lost.or(() -> s.start(
                 new Action.RestartReplica(upstream(s), Optional.empty()),
-                "restarting as a secondary, for replay has paused: the primary has " + shortage.get(),
+                "restarting as a secondary, because replay has paused on parameters that are lower than on the primary: "
+                        + shortage.get(),
                 next));
     }
-
-    // --- at a later time ---------------------------------------------------------------------------------------------
 
     static Optional<Decision> planned(Situation s) {
         Optional<RestartPlan> plan = s.memory().restart().planned();
@@ -267,7 +257,7 @@ final class Restarts {
         }
         Optional<Instant> started = s.postgres().postmasterStart();
         if (!started.equals(plan.get().postmasterStart())) {
-            return dropped(
+            return cancelScheduled(
                     s,
                     "Cancelling scheduled restart: postgres restart has already happened at "
                             + started.map(Instant::toString).orElse("an unknown time"));
@@ -276,13 +266,13 @@ final class Restarts {
         if (s.paused() || due.isEmpty()) {
             return Optional.empty();
         }
-        return switch (Appointment.of(s, due.get())) {
+        return switch (ScheduleStatus.of(s, due.get())) {
             case AHEAD ->
                 due.get().isAfter(s.now().wall().plus(s.settings().loopWait()))
                         ? Optional.empty()
-                        : Appointment.await(s, "restart", plan.get().at(), due.get());
+                        : ScheduleStatus.await(s, "restart", plan.get().at(), due.get());
             case MISSED ->
-                dropped(
+                cancelScheduled(
                         s,
                         "Found a stale restart value, cleaning up: "
                                 + plan.get().at());
@@ -293,15 +283,15 @@ final class Restarts {
     private static Optional<Decision> due(Situation s, RestartPlan plan) {
         Optional<String> mismatch = plan.request().mismatch(s.postgres());
         if (mismatch.isPresent()) {
-            return dropped(s, "not proceeding with the restart: " + mismatch.get());
+            return cancelScheduled(s, "not proceeding with the restart: " + mismatch.get());
         }
         Optional<String> objection = objection(s);
         return objection.isPresent()
-                ? s.waitBecause("the planned restart has to wait: " + objection.get(), RunningTask.SOON)
+                ? s.waitBecause("the scheduled restart is delayed: " + objection.get(), RunningTask.SOON)
                 : begin(s, new Restarting(Optional.empty(), plan.request().timeout(), false));
     }
 
-    private static Optional<Decision> dropped(Situation s, String why) {
+    private static Optional<Decision> cancelScheduled(Situation s, String why) {
         return s.then(new Action.Wait(), why, planned(s, Optional.empty()));
     }
 }

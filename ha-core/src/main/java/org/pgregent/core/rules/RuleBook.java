@@ -1,194 +1,230 @@
 package org.pgregent.core.rules;
 
-import static org.pgregent.core.decide.Chapter.chapter;
 import static org.pgregent.core.decide.Rule.rule;
+import static org.pgregent.core.decide.RuleGroup.ruleGroup;
 
 import java.util.List;
-import org.pgregent.core.decide.Chapter;
 import org.pgregent.core.decide.Rule;
+import org.pgregent.core.decide.RuleGroup;
 import org.pgregent.core.decide.Situation;
 
 /**
- * The rules in the order in which they are asked; the first that applies decides. {@code bin/regent rules} prints them.
- *
- * <p>What stops a primary comes first. The renewal of the lease comes before all slow work, so that a healthy leader does not lose its
- * lease over it.
+ * All rules in evaluation order; the first that applies decides. {@code bin/regent rules} prints them. Fencing comes
+ * first, and the lease renewal precedes all slow work, so that such work cannot cost a healthy leader its lease.
  */
 public final class RuleBook {
 
-    public static final List<Chapter> CHAPTERS = List.of(
-            chapter(
-                    "A primary without the right to write is stopped",
+    public static final List<RuleGroup> CHAPTERS = List.of(
+            ruleGroup(
+                    "Fencing: stop a primary that may no longer accept writes",
                     always -> true,
-                    rule("the lease is over or about to end: PostgreSQL stops taking writes", Fencing::leaseEnding)
+                    rule("the lease has expired or is about to expire: stop the primary", Fencing::stopOnLeaseExpiry)
                             .notInPause(),
-                    rule("another node leads: this primary stops at once", Fencing::anotherLeads)
+                    rule("another node holds the leader key: stop this primary immediately", Fencing::anotherLeads)
                             .notInPause(),
-                    rule("in pause, a promotion without the leader key is stopped", Fencing::becomingPrimaryInPause),
-                    rule("a leader without a guard starts one or gives up the lead", Fencing::guardLost)
-                            .notInPause()),
-            chapter(
-                    "Failsafe mode: a primary without the store",
-                    always -> true,
-                    rule("a member did not accept this primary: it stops", FailsafeLeader::notAccepted)
-                            .notInPause(),
-                    rule("the primary asks all members in the failsafe key", FailsafeLeader::askTheMembers)
-                            .notInPause()),
-            chapter(
-                    "Orders by hand are answered",
-                    always -> true,
-                    rule("an order is answered: done, or refused and why", Restarts::answered),
-                    rule("reinitialize was ordered: the data is replaced by a copy", FreshCopy::ordered)),
-            chapter(
-                    "What this node may lead, and its guard",
-                    always -> true,
-                    rule("the data belongs to another cluster: it is left alone", Fencing::foreignSystemId),
                     rule(
-                                    "the configuration asks for a mode this version lacks: this node does not lead",
+                            "in maintenance mode, stop a standby that is being promoted without the leader key",
+                            Fencing::becomingPrimaryInPause),
+                    rule("the leader's guard is not running: start a new guard, or step down", Fencing::guardLost)
+                            .notInPause()),
+            ruleGroup(
+                    "Failsafe mode: the primary cannot reach the DCS",
+                    always -> true,
+                    rule(
+                                    "a member did not accept the failsafe request: stop this primary",
+                                    FailsafeLeader::demoteIfNotAccepted)
+                            .notInPause(),
+                    rule(
+                                    "the primary sends a failsafe request to all members in the /failsafe key",
+                                    FailsafeLeader::sendRequests)
+                            .notInPause()),
+            ruleGroup(
+                    "Restart and reinit requests",
+                    always -> true,
+                    rule(
+                            "reply to a restart request with its result or the reason for refusing it",
+                            Restarts::replyToRequests),
+                    rule(
+                            "a reinit was requested: replace the data directory with a new clone",
+                            Reinitialization::handleRequest)),
+            ruleGroup(
+                    "Preconditions for being the leader, and the guard",
+                    always -> true,
+                    rule("the data directory belongs to another cluster: refuse to use it", Fencing::foreignSystemId),
+                    rule(
+                                    "the configuration enables a mode that this version does not support: step down",
                                     Fencing::unsupportedMode)
                             .notInPause(),
-                    rule("the guard is disarmed in pause, and while nothing can be written", Fencing::guardToDisarm),
-                    rule("a guard started while the store is away is told the deadline", Fencing::guardUnarmed)
+                    rule(
+                            "disarm the guard in maintenance mode, and when PostgreSQL cannot accept writes",
+                            Fencing::disarmGuard),
+                    rule("send the lease deadline to a guard that was started during a DCS outage", Fencing::rearmGuard)
                             .notInPause(),
-                    rule("each node has a guard; one that a former agent left is taken over", Fencing::noGuard)),
-            chapter(
-                    "The leader keeps its key",
+                    rule(
+                            "start a guard on every node, or attach to the guard of an earlier agent process",
+                            Fencing::ensureGuard)),
+            ruleGroup(
+                    "Maintaining the leader key",
                     always -> true,
                     rule(
                             "after a restart of the agent or a change of ttl, the leader key is moved to the new lease",
-                            LeaderKey::formerSelf),
+                            LeaderKey::moveToCurrentLease),
                     rule(
-                            "the leader renews its lease, tells the guard, and writes status and history",
-                            LeaderKey::keepTheKey),
-                    rule("the primary lists the members in the failsafe key", FailsafeLeader::keepTheMap)),
-            chapter(
-                    "The agent ends, or the leader hands over",
+                            "the leader renews its lease, extends the guard's deadline, and updates the /status and /history keys",
+                            LeaderKey::renew),
+                    rule(
+                            "the primary keeps the member list in the /failsafe key up to date",
+                            FailsafeLeader::updateFailsafeKey)),
+            ruleGroup(
+                    "Agent shutdown, and the last step of a switchover",
                     always -> true,
                     rule(
-                            "the agent is asked to end: PostgreSQL stops, then another node may lead",
+                            "the agent is shutting down: stop PostgreSQL, then release the leader key",
                             Shutdown::requested),
-                    rule("the leader key is released once another member has all WAL", Handover::stopped)),
-            chapter(
-                    "Synchronous replication, while PostgreSQL runs and no task does but a checkpoint",
-                    SyncLeader::isFree,
-                    rule("the mode was switched off: the leader deletes the key sync", SyncLeader::switchOff),
-                    rule("the primary keeps the key sync and synchronous_standby_names in step", SyncLeader::manage),
-                    rule("strict mode: clients are admitted when a standby has all WAL", SyncLeader::admitClients),
-                    rule("a fresh copy may race and vote when it has caught up", SyncStandby::catchUp)),
-            chapter(
-                    "Long work is begun, watched and called off",
-                    always -> true,
-                    rule("a failed bootstrap is undone", Bootstrap::undo),
-                    rule("reinitialize is called off if the leader is gone", FreshCopy::calledOff),
-                    rule("a restart was ordered", Restarts::ordered),
+                    rule("the leader key is released once another member has all WAL", Handover::afterShutdown)),
+            ruleGroup(
+                    "Synchronous replication (while PostgreSQL is up and no task other than a checkpoint is running)",
+                    SyncLeader::mayRun,
+                    rule("synchronous mode was turned off: the leader deletes the /sync key", SyncLeader::switchOff),
                     rule(
-                                    "a failover was requested while the leader takes no writes: hand over at once",
+                            "the primary keeps the /sync key and synchronous_standby_names consistent",
+                            SyncLeader::manage),
+                    rule("strict mode: clients are admitted when a standby has all WAL", SyncLeader::admitClients),
+                    rule("a cloned standby may take part in elections once it has caught up", SyncStandby::catchUp)),
+            ruleGroup(
+                    "Starting, monitoring and canceling long-running tasks",
+                    always -> true,
+                    rule("clean up after a failed bootstrap", Bootstrap::undo),
+                    rule("cancel a reinit if the cluster has lost its leader", Reinitialization::cancelWithoutLeader),
+                    rule("a restart was requested: restart PostgreSQL", Restarts::handleRequest),
+                    rule(
+                                    "a failover was requested while the leader's PostgreSQL is down or hanging: step down immediately",
                                     FailoverWithoutPrimary::requested)
                             .notInPause(),
-                    rule("while a task runs, wait for it", RunningTask::inProgress)),
-            chapter(
-                    "The data folder",
+                    rule("a task is running: wait for it to finish", RunningTask::inProgress)),
+            ruleGroup(
+                    "The data directory and the initialize key",
                     always -> true,
-                    rule("a data folder that cannot be used is left alone", Bootstrap::unusableDataDir)
+                    rule(
+                                    "the data directory is invalid or inaccessible: leave it unchanged and wait",
+                                    Bootstrap::unusableDataDir)
                             .withRemedy(Remedies.DATA_DIRECTORY),
-                    rule("an empty initialize key is deleted if no node works on it", Bootstrap::idleClaim)
+                    rule("delete an empty initialize key if no node is bootstrapping", Bootstrap::deleteAbandonedClaim)
                             .notInPause(),
-                    rule("an empty data folder: make a new cluster, or copy from a member", Bootstrap::emptyDataDir)
+                    rule(
+                                    "the data directory is empty: bootstrap a new cluster, or clone a member",
+                                    Bootstrap::emptyDataDir)
                             .withRemedy(Remedies.BOOTSTRAP),
-                    rule("after initdb: write the initialize key and take the lead", Bootstrap::afterInitDb)
+                    rule("after initdb: write the initialize key and acquire the leader key", Bootstrap::afterInitDb)
                             .notInPause(),
                     rule(
                                     "the initialize key is missing: a node that belonged to the cluster writes it again",
                                     Registration::registerAgain)
                             .withRemedy(Remedies.REGISTRATION)
                             .notInPause()),
-            chapter(
-                    "The store does not answer",
+            ruleGroup(
+                    "The DCS is not accessible",
                     s -> !s.cluster().reachable(),
-                    rule("a primary that all members have accepted goes on", FailsafeLeader::goOn),
                     rule(
-                            "a replica moves its slots as the accepted primary says",
-                            FailsafeMember::slotsWithoutTheStore),
-                    rule("a leader goes on until its lease ends; others wait", Recovery::storeAway)
+                            "failsafe mode: a primary that all members have accepted keeps running",
+                            FailsafeLeader::continueAsLeader),
+                    rule(
+                            "failsafe mode: a standby advances its slots to the positions sent by the primary",
+                            FailsafeMember::advanceSlotsWithoutDcs),
+                    rule(
+                                    "the leader keeps running until its lease expires; other nodes wait for the DCS",
+                                    Recovery::waitForDcs)
                             .withRemedy(Remedies.DCS)),
-            chapter(
+            ruleGroup(
                     "PostgreSQL is down, starting, or needs a restart",
                     always -> true,
-                    rule("a hand-over failed: start as primary again", Handover::takenBack),
-                    rule("after a hand-over, wait a moment for the next leader", Handover::handedOver),
-                    rule("in pause a stopped PostgreSQL stays stopped", Recovery::stoppedInPause),
+                    rule("a switchover or manual failover failed: start as primary again", Handover::continueRollback),
                     rule(
-                                    "a shutdown that the agent did not request is finished with a fast stop",
-                                    Shutdown::begunElsewhere)
+                            "after a switchover or manual failover, wait briefly for the new leader",
+                            Handover::awaitNewLeader),
+                    rule("in maintenance mode, a stopped PostgreSQL stays stopped", Recovery::stoppedInPause),
+                    rule(
+                                    "a shutdown that the agent did not request is turned into a fast shutdown",
+                                    Shutdown::finishExternalShutdown)
                             .notInPause(),
                     rule(
-                                    "the leader's PostgreSQL is down or silent: restart it, or give up the lead",
-                                    RestartAsLeader::comeBack)
+                                    "the leader's PostgreSQL is down or unresponsive: restart it, or release the leader key",
+                                    RestartAsLeader::restartOrStepDown)
                             .withRemedy(Remedies.LEADER_START)
                             .notInPause(),
                     rule("a standby that is still starting follows the leader, too", Following::whileStarting),
                     rule("while PostgreSQL starts, wait for it", Recovery::starting)
                             .withRemedy(Remedies.STANDBY_START),
-                    rule("another node leads: start as its replica, after pg_rewind if needed", Recovery::rejoin)
-                            .withRemedy(Remedies.STANDBY_START),
-                    rule("no node leads: start as a replica, to take part in the race", Recovery::startForTheRace)
+                    rule(
+                                    "another node is the leader: start as its standby, after pg_rewind if needed",
+                                    Recovery::rejoin)
                             .withRemedy(Remedies.STANDBY_START),
                     rule(
-                                    "replay has paused for lack of max_connections or the like: restart with more",
-                                    Restarts::forReplay)
+                                    "there is no leader: start as a standby to take part in the election",
+                                    Recovery::startForElection)
+                            .withRemedy(Remedies.STANDBY_START),
+                    rule(
+                                    "replay has paused because max_connections or a similar parameter is too low: restart with the primary's value",
+                                    Restarts::restartForReplay)
                             .notInPause()),
-            chapter(
+            ruleGroup(
                     "Failsafe mode: another node may be primary without the leader key",
                     always -> true,
                     rule(
-                                    "a replica that accepted a primary, or is not in the failsafe key, does not lead",
-                                    FailsafeMember::standBack)
+                                    "a standby is not promoted if it has accepted a failsafe request or is not in the /failsafe key",
+                                    FailsafeMember::preventPromotion)
                             .withRemedy(Remedies.FAILSAFE)),
-            chapter(
-                    "This node leads",
+            ruleGroup(
+                    "This node is the leader",
                     Situation::iLead,
-                    rule("a replica that holds the leader key is promoted", Promotion::promote)
+                    rule("a standby that holds the leader key is promoted", Promotion::promote)
                             .withRemedy(Remedies.PROMOTION),
-                    rule("a new primary writes the keys that the store lacks, and a checkpoint", Promotion::fillIn),
-                    rule("a switchover or failover was ordered: hand over", Handover::requested)),
-            chapter(
-                    "No node leads",
+                    rule(
+                            "a new primary writes missing initialize and config keys to the DCS, and runs a checkpoint",
+                            Promotion::writeMissingKeys),
+                    rule(
+                            "a switchover or failover was requested: check the candidates and stop the primary",
+                            Handover::requested)),
+            ruleGroup(
+                    "There is no leader",
                     Situation::nobodyLeads,
-                    rule("a running primary takes the leader key", Election::primaryWithoutLeader),
-                    rule("some replicas may not race", Election::notAllowed).withRemedy(Remedies.ELECTION),
-                    rule("a switchover or failover was ordered: its candidate takes the leader key", Candidacy::ordered)
+                    rule("a running primary acquires the leader key", Election::primaryWithoutLeader),
+                    rule("a standby that may not be promoted stays out of the election", Election::notAllowed)
                             .withRemedy(Remedies.ELECTION),
-                    rule("the most advanced replica takes the leader key", Election::race)
+                    rule(
+                                    "a switchover or failover was requested: its candidate acquires the leader key",
+                                    RequestedElection::handleRequest)
+                            .withRemedy(Remedies.ELECTION),
+                    rule("the standby with the most WAL acquires the leader key", Election::race)
                             .withRemedy(Remedies.ELECTION)
                             .notInPause()),
-            chapter(
-                    "Another node leads",
+            ruleGroup(
+                    "Another node is the leader",
                     Situation::anotherLeads,
                     rule(
-                            "a replica follows the leader, or the member named in replicatefrom",
+                            "a standby follows the leader, or the member named in replicatefrom",
                             Following::wrongUpstream),
                     rule(
-                            "a replica that does not stream compares its timeline with the leader's",
+                            "a standby that does not stream compares its timeline with the leader's",
                             Following::notStreaming)),
-            chapter(
+            ruleGroup(
                     "Housekeeping",
                     always -> true,
-                    // Before what a replica finds to do in every pass: its slots move on with every write.
+                    // These three rules precede syncSlots, which on a busy standby would win every HA cycle.
                     rule("a scheduled restart is due", Restarts::planned),
                     rule("ttl was changed: the leader gets a new lease", LeaderKey::ttlChanged)
                             .notInPause(),
-                    rule("a changed configuration is applied", Maintenance::configuration),
-                    rule("replication slots are created, moved and dropped", Maintenance::slots),
-                    rule("a scheduled switchover is waited for", Handover::awaiting),
-                    rule("strict mode: the primary says which standby it waits for", SyncLeader::withoutStandby)
+                    rule("a changed configuration is applied", Housekeeping::applyConfiguration),
+                    rule("replication slots are created, advanced and dropped", Housekeeping::syncSlots),
+                    rule("wait until a scheduled switchover is due", Handover::awaitScheduled),
+                    rule("strict mode: the primary reports which standby it is waiting for", SyncLeader::withoutStandby)
                             .withRemedy(Remedies.STRICT),
-                    rule("the agent cannot query a running PostgreSQL: it says so", Maintenance::cannotQuery)
+                    rule("report that PostgreSQL is running but cannot be queried", Housekeeping::cannotQuery)
                             .withRemedy(Remedies.QUERY),
-                    rule("nothing to do", Maintenance::nothing)));
+                    rule("nothing to do", Housekeeping::noAction)));
 
-    /** All of them, each with its chapter's condition. */
     public static final List<Rule> RULES =
-            CHAPTERS.stream().flatMap(Chapter::conditioned).toList();
+            CHAPTERS.stream().flatMap(RuleGroup::rulesWithPrecondition).toList();
 
     private RuleBook() {}
 }

@@ -9,7 +9,7 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 
-/** A task is long work, such as a copy, that is done beside the loop. While one runs, the rules below this one wait. */
+/** The rule that waits for or cancels a background task, such as a base backup. Waiting blocks all later rules. */
 final class RunningTask {
 
     static final Duration SOON = Duration.ofSeconds(1);
@@ -24,8 +24,8 @@ final class RunningTask {
         if (task.kind().makesWritable() && s.cluster().reachable() && !s.iLead() && !s.paused()) {
             return s.start(
                     new Action.StopPostgres(true),
-                    "lost leader before " + task.kind().words()
-                            + ": stopping PostgreSQL, which cannot be told to stay as it is",
+                    "lost leader before " + task.kind().description()
+                            + ": stopping PostgreSQL, because it might otherwise become primary",
                     s.memory().with(s.memory().fencing().stopping(false)));
         }
         if (task.kind() == TaskKind.PRE_PROMOTE && s.cluster().reachable() && !s.iLead()) {
@@ -34,17 +34,20 @@ final class RunningTask {
         if (task.kind() == TaskKind.CRASH_RECOVERY && s.anotherLeads()) {
             return s.then(
                     new Action.CancelTask(),
-                    "another node leads: canceling crash recovery before it writes a checkpoint");
+                    "another node is the leader: canceling crash recovery before it writes a checkpoint");
         }
-        boolean awaitsStandby = task.kind() == TaskKind.START_REPLICA || task.kind() == TaskKind.RESTART_REPLICA;
-        // Following takes the place of that task; the server goes on starting.
-        Optional<Decision> follow =
-                awaitsStandby && s.postgres().isStartingStandby() ? Following.wrongUpstream(s) : Optional.empty();
+        boolean awaitsStandby = (task.kind() == TaskKind.START_REPLICA || task.kind() == TaskKind.RESTART_REPLICA)
+                && s.postgres().isStartingStandby();
+        // A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup.
+        Optional<Decision> follow = awaitsStandby
+                ? Following.upstreamWhileStarting(s)
+                        .or(() -> s.paused() ? Optional.empty() : RestartAsLeader.standbyDoesNotOpen(s))
+                : Optional.empty();
         if (follow.isPresent()) {
             return follow;
         }
         if (task.kind() == TaskKind.RESTART_REPLICA) {
-            Optional<Decision> calledOff = restartCalledOff(s, task);
+            Optional<Decision> calledOff = cancelRestartIfNeeded(s, task);
             if (calledOff.isPresent()) {
                 return calledOff;
             }
@@ -64,29 +67,32 @@ final class RunningTask {
         if (cancelled.isPresent()) {
             return cancelled;
         }
-        // A disk that hangs holds up such a task. The leader key must not stay here for that if PostgreSQL is gone.
+        // Stop waiting for a task that hangs while PostgreSQL is down, so that the leader key can be released.
         boolean hangs = s.iLead()
                 && s.postgres().role().isEmpty()
-                && task.kind().leavesItRunning()
+                && task.kind().keepsPostgresRunning()
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        // An operator who requests a failover does not want to wait for a checkpoint that hangs.
+        // If a failover was requested, wait at most one ttl for the checkpoint that precedes the shutdown.
         boolean inTheWay = s.isHandingOver(Phase.CHECKPOINT)
                 && Handover.isFailover(s)
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        return hangs || inTheWay ? Optional.empty() : s.waitBecause(task.kind().words() + " in progress", SOON);
+        return hangs || inTheWay ? Optional.empty() : s.waitBecause(task.kind().description() + " in progress", SOON);
     }
 
-    /** The command before_stop may take minutes. In that time this node may become primary, or be needed in a race. */
-    private static Optional<Decision> restartCalledOff(Situation s, TaskView restart) {
+    /**
+     * Cancels a standby restart if this node has become primary or is needed in an election. That can happen because
+     * the before_stop script may run for minutes.
+     */
+    private static Optional<Decision> cancelRestartIfNeeded(Situation s, TaskView restart) {
         if (s.postgres().isPrimary()) {
-            return s.then(
-                    new Action.CancelTask(),
-                    "PostgreSQL has become primary meanwhile: not restarting it as a secondary");
+            return s.then(new Action.CancelTask(), "PostgreSQL has become primary: canceling its restart as a standby");
         }
         boolean heldUp =
                 s.now().since(restart.startedNanos()).compareTo(s.settings().loopWait()) > 0;
         return heldUp && s.postgres().isReplica() && s.nobodyLeads() && !s.paused()
-                ? s.then(new Action.CancelTask(), "no node leads: the restart, which is held up, is called off")
+                ? s.then(
+                        new Action.CancelTask(),
+                        "there is no leader: canceling the delayed restart, so that this standby can take part in the election")
                 : Optional.empty();
     }
 }

@@ -19,13 +19,12 @@ import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.TaskKind;
 
 /**
- * The agent is asked to end. PostgreSQL stops first. Then the leader key is released, but only if a member has the record of the
- * shutdown. Else the key stays until its lease ends: this node alone has all WAL, and goes on as primary if its agent is back in
- * time.
+ * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL.
+ * Otherwise the key stays until its lease expires, so that this node continues as primary if it returns in time.
  */
 final class Shutdown {
 
-    /** After so many failed stops in a row, a minute each, the agent leaves PostgreSQL to the guard and the operator. */
+    /** After this many failed stops, one minute each, the agent exits and leaves PostgreSQL to the guard. */
     private static final int STOPS_MAX = 4;
 
     private static final Duration SOON = Duration.ofMillis(50);
@@ -39,7 +38,7 @@ final class Shutdown {
         if (s.paused()) {
             return s.then(
                     new Action.End(0, "Leader key is not deleted and Postgresql is not stopped due paused state"),
-                    "ending; paused, so PostgreSQL and the leader key stay as they are");
+                    "agent shutdown: the cluster is paused, so PostgreSQL and the leader key are left unchanged");
         }
         boolean stopping = s.node().isRunning(TaskKind.STOP);
         if (!stopping && (!s.postgres().isStopped() || s.busy())) {
@@ -50,45 +49,51 @@ final class Shutdown {
             return handOver;
         }
         if (stopping) {
-            return s.waitBecause("ending: PostgreSQL is stopping", Duration.ofMillis(500));
+            return s.waitBecause("agent shutdown: PostgreSQL is stopping", Duration.ofMillis(500));
         }
         if (s.iLedBeforeTheOutage()) {
-            return storeAway(s);
+            return waitForDcs(s);
         }
         return s.iLead()
                 ? s.then(
                         new Action.ReleaseLeadership(Fencing.lastPosition(s)),
-                        "ending: PostgreSQL is stopped, releasing the leader key")
-                : s.then(new Action.End(0, "PostgreSQL is stopped, this agent ends"), "ending: PostgreSQL is stopped");
+                        "agent shutdown: PostgreSQL is stopped, releasing the leader key")
+                : s.then(
+                        new Action.End(0, "PostgreSQL is stopped; the agent is exiting"),
+                        "agent shutdown: PostgreSQL is stopped");
     }
 
-    /** A plain kill of the postmaster begins a smart shutdown, which refuses new sessions for as long as any old one lasts. */
-    static Optional<Decision> begunElsewhere(Situation s) {
+    /**
+     * Turns a shutdown that the agent did not request into a fast shutdown. SIGTERM to the postmaster starts a smart
+     * shutdown, which refuses new sessions for as long as any existing one lasts.
+     */
+    static Optional<Decision> finishExternalShutdown(Situation s) {
         return s.postgres().probe() == Probe.SHUTTING_DOWN
                         && s.memory().failure(TaskKind.STOP).isEmpty()
                 ? s.start(
                         new Action.StopPostgres(false),
-                        "PostgreSQL is shutting down without a request of the agent: finishing with a fast stop")
+                        "PostgreSQL is shutting down although the agent did not request it: switching to a fast shutdown")
                 : Optional.empty();
     }
 
-    /** The store is often back in a moment. Then the next leader need not wait for the end of the lease. */
-    private static Optional<Decision> storeAway(Situation s) {
-        String waiting = "ending: waiting for the store, to hand over";
+    /** Waits briefly for the DCS, because releasing the leader key saves the next leader the wait for its expiry. */
+    private static Optional<Decision> waitForDcs(Situation s) {
+        String waiting = "agent shutdown: waiting for the DCS to become accessible, to release the leader key";
         if (s.isHandingOver(Phase.STOP)) {
             return s.thenSoon(waiting, confirming(s), SOON);
         }
-        boolean patient = s.memory()
+        boolean withinTimeout = s.memory()
                 .handover()
                 .progress()
-                .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.PATIENCE) <= 0)
+                .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT) <= 0)
                 .orElse(false);
-        return patient && s.leaseHasTime()
+        return withinTimeout && s.leaseHasTime()
                 ? s.waitBecause(waiting, Duration.ofMillis(200))
                 : s.then(
                         new Action.End(
-                                0, "Leader key is not deleted and runs out with its lease: the store does not answer"),
-                        "ending: the store does not answer: leaving the leader key to its lease");
+                                0,
+                                "Leader key is not deleted and will expire with its lease: the DCS is not accessible"),
+                        "agent shutdown: the DCS is not accessible, so the leader key will expire with its lease");
     }
 
     private static Memory confirming(Situation s) {
@@ -100,11 +105,11 @@ final class Shutdown {
         if (failed >= STOPS_MAX) {
             return s.then(
                     new Action.End(0, "PostgreSQL shutdown failed, leader key not removed."),
-                    "ending although PostgreSQL does not stop" + s.lastFailure(TaskKind.STOP));
+                    "agent shutdown: exiting although PostgreSQL could not be stopped" + s.lastFailure(TaskKind.STOP));
         }
         if (failed == 0 && isWithoutStandbyYet(s)) {
             return s.waitBecause(
-                    "ending: PostgreSQL has just started: waiting until a standby streams from it, which then gets its last WAL",
+                    "agent shutdown: PostgreSQL has just started: waiting for a standby to connect, so that it can receive the last WAL",
                     Duration.ofMillis(100));
         }
         Memory next = s.iLead() && s.isInLeadersRole()
@@ -112,12 +117,11 @@ final class Shutdown {
                         .withoutFailure(TaskKind.START_PRIMARY)
                         .with(s.memory().handover().at(Successor.phase(s, Phase.STOP, Optional.empty())))
                 : s.memory();
-        // After its last checkpoint PostgreSQL writes nothing more: it only waits for an archive or for a slow standby,
-        // and may be killed.
+        // The last stop attempt uses immediate mode if the shutdown checkpoint is written, as no WAL is then lost.
         boolean written = s.postgres().control().map(Control::cleanlyShutDown).orElse(false);
         return s.start(
                 new Action.StopPostgres(failed == STOPS_MAX - 1 && written),
-                "ending: stopping PostgreSQL" + s.lastFailure(TaskKind.STOP),
+                "agent shutdown: stopping PostgreSQL" + s.lastFailure(TaskKind.STOP),
                 next);
     }
 
@@ -128,16 +132,16 @@ final class Shutdown {
                 && s.leaseHasTime()
                 && s.postgres()
                         .postmasterStart()
-                        .map(at -> Duration.between(at, s.now().wall()).compareTo(Successor.RECEIVER_RETRIES) < 0)
+                        .map(at -> Duration.between(at, s.now().wall()).compareTo(Successor.RECONNECT_TIME) < 0)
                         .orElse(false)
                 && anyRuns(s, candidates)
                 && candidates.stream().noneMatch(name -> Successor.streams(s, name));
     }
 
-    /** Empty if there is nothing to hand over, or no member to wait for. */
+    /** Releases the leader key once a member has all WAL. Returns empty on a standby or without a candidate. */
     private static Optional<Decision> handOver(Situation s, boolean stopping) {
         List<NodeName> candidates = Successor.candidates(s, FailoverRequest.NONE);
-        // If the data folder cannot be read now, this leader may have been primary until a moment ago.
+        // Without pg_control, assume that this leader was a primary, so that a successor must have all its WAL.
         boolean wrote = s.postgres()
                 .control()
                 .map(Control::wasPrimary)
@@ -147,66 +151,67 @@ final class Shutdown {
         if (!wrote || candidates.isEmpty() && !waiting) {
             return Optional.empty();
         }
-        Optional<Control> end = Successor.end(s, s.memory().handover().progress());
+        Optional<Control> end = Successor.cleanShutdown(s, s.memory().handover().progress());
         if (end.isEmpty()) {
             return stopping
                     ? Optional.empty()
                     : Successor.afterStopTimeout(s)
-                            .or(() -> keepTheKey(s, Optional.empty(), "PostgreSQL did not end cleanly"));
+                            .or(() ->
+                                    exitKeepingLeaderKey(s, Optional.empty(), "PostgreSQL did not shut down cleanly"));
         }
         Optional<HandoverMemory.Progress> confirming =
                 s.memory().handover().progress().filter(h -> h.phase() == Phase.CONFIRM);
         if (confirming.isEmpty()) {
-            return ask(s, candidates, confirming(s));
+            return queryCandidates(s, candidates, confirming(s));
         }
-        boolean answered = s.node().peers().countFor(confirming.get().sinceNanos(), s.now());
-        Optional<NodeName> successor = answered ? Successor.whole(s, candidates, end.get()) : Optional.empty();
+        boolean answered = s.node().peers().areFresh(confirming.get().sinceNanos(), s.now());
+        Optional<NodeName> successor =
+                answered ? Successor.firstWithAllWal(s, candidates, end.get()) : Optional.empty();
         if (successor.isPresent()) {
             return s.then(
                     new Action.HandOver(end.get().checkpoint(), Successor.statusVersion(s)),
-                    "ending: %s has all up to the shutdown checkpoint at %s: releasing the leader key"
+                    "agent shutdown: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
                             .formatted(successor.get(), end.get().checkpoint()));
         }
         Duration waited = s.now().since(confirming.get().sinceNanos());
-        if (!stopping && (waited.compareTo(Successor.PATIENCE) > 0 || !anyRuns(s, candidates))) {
-            return keepTheKey(
+        if (!stopping && (waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0 || !anyRuns(s, candidates))) {
+            return exitKeepingLeaderKey(
                     s,
                     end.map(Control::checkpoint),
-                    "no member could show that it has the shutdown checkpoint at "
+                    "no member confirmed that it has received the shutdown checkpoint at "
                             + end.get().checkpoint());
         }
-        return ask(s, candidates, s.memory());
+        return queryCandidates(s, candidates, s.memory());
     }
 
-    /** By their member keys. A PostgreSQL that does not run cannot have received the last record. */
     private static boolean anyRuns(Situation s, List<NodeName> candidates) {
         return candidates.stream()
                 .flatMap(name -> s.cluster().member(name).stream())
                 .anyMatch(MemberView::isRunning);
     }
 
-    private static Optional<Decision> ask(Situation s, List<NodeName> candidates, Memory next) {
-        String waiting = "ending: waiting until a member has the shutdown checkpoint";
-        return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustAsked(s)
+    private static Optional<Decision> queryCandidates(Situation s, List<NodeName> candidates, Memory next) {
+        String waiting = "agent shutdown: waiting until a member has received the shutdown checkpoint";
+        return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s)
                 ? s.thenSoon(waiting, next, SOON)
                 : s.then(new Action.AskPeers(candidates), waiting, next);
     }
 
-    /** The next leader's WAL is compared with this position if this node does not come back. */
-    private static Optional<Decision> keepTheKey(Situation s, Optional<Lsn> last, String why) {
+    /** Publishes the last WAL position before exiting, so that the next leader's lag can be checked against it. */
+    private static Optional<Decision> exitKeepingLeaderKey(Situation s, Optional<Lsn> last, String why) {
         boolean tried = s.memory()
                 .handover()
                 .progress()
-                .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.PATIENCE.multipliedBy(2)) > 0)
+                .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT.multipliedBy(2)) > 0)
                 .orElse(false);
         if (last.isPresent() && !last.equals(s.cluster().optime()) && !tried) {
             return s.then(
                     new Action.RecordPosition(last.get(), Successor.statusVersion(s)),
-                    "ending: %s; recording how far this node is".formatted(why));
+                    "agent shutdown: %s; publishing this node's last WAL position".formatted(why));
         }
         return s.then(
-                new Action.End(0, "Leader key is not deleted and runs out with its lease: " + why),
-                "ending: %s: leaving the leader key to its lease, for only this node is known to have all WAL"
+                new Action.End(0, "Leader key is not deleted and will expire with its lease: " + why),
+                "agent shutdown: %s: keeping the leader key until its lease expires, because only this node is known to have all WAL"
                         .formatted(why));
     }
 }

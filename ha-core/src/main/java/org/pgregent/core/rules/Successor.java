@@ -20,30 +20,23 @@ import org.pgregent.core.race.Objection;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
-/** Which members could take over from this leader, and which have all its WAL. For a switchover and for a clean end. */
+/** Finds the members that could take over in a switchover or agent shutdown, and those that have all WAL. */
 final class Successor {
 
-    /**
-     * For how long a stopped leader waits for a member that has all WAL. Standbys receive the last record within moments, and no
-     * client can write meanwhile.
-     */
-    static final Duration PATIENCE = Duration.ofSeconds(5);
+    /** How long a stopped leader waits for a member to confirm that it has all WAL. No client can write meanwhile. */
+    static final Duration CONFIRM_TIMEOUT = Duration.ofSeconds(5);
 
-    /**
-     * A standby whose WAL receiver has lost its primary tries again after wal_retrieve_retry_interval, 5 s. A primary that stops before
-     * that has no standby to send its last WAL to.
-     */
-    static final Duration RECEIVER_RETRIES = Duration.ofSeconds(7);
+    /** The time a standby needs to reconnect; it retries after wal_retrieve_retry_interval, 5 s by default. */
+    static final Duration RECONNECT_TIME = Duration.ofSeconds(7);
 
-    /** Members are asked no more often than this. */
-    private static final Duration ASK_AGAIN = Duration.ofMillis(100);
+    private static final Duration QUERY_INTERVAL = Duration.ofMillis(100);
 
-    /** The record of a shutdown checkpoint takes about 120 bytes, and the heads of pages and segments a little more. */
+    /** The maximum WAL size of a shutdown checkpoint record: about 120 bytes, plus page and segment headers. */
     private static final long LAST_RECORD_MAX = 192;
 
     private Successor() {}
 
-    /** Members that may lead: the one named, or all others. Only a failover by hand goes to a node outside of the key sync. */
+    /** Returns the members that may take over. Only a failover's named candidate need not be in the /sync key. */
     static List<NodeName> candidates(Situation s, FailoverRequest request) {
         return s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me())
@@ -55,15 +48,15 @@ final class Successor {
                 .toList();
     }
 
-    /** Steps down only if another member can lead, and queries the members first. Empty if none can. */
+    /** Queries the members, and returns the {@code stepDown} decision only if one of them can become the leader. */
     static Optional<Decision> ifOneCanLead(Situation s, Supplier<Optional<Decision>> stepDown) {
-        Verdict verdict = Race.successor(s);
-        if (verdict instanceof Verdict.Ask ask) {
+        Verdict verdict = Race.checkForSuccessor(s);
+        if (verdict instanceof Verdict.QueryMembers ask) {
             return s.then(
                     new Action.AskPeers(ask.members()),
-                    "checking whether another member can lead: asking " + ask.members());
+                    "checking whether another member can take over: querying " + ask.members());
         } else if (verdict instanceof Verdict.Wait wait) {
-            return s.waitBecause("checking whether another member can lead: " + wait.reason(), wait.atMost());
+            return s.waitBecause("checking whether another member can take over: " + wait.reason(), wait.atMost());
         }
         return verdict instanceof Verdict.Lost ? stepDown.get() : Optional.empty();
     }
@@ -82,21 +75,20 @@ final class Successor {
                 .orElse(PeerAnswer.unreachable(name));
     }
 
-    static boolean wereJustAsked(Situation s) {
+    static boolean wereJustQueried(Situation s) {
         return s.node()
                 .peers()
-                .askedNanos()
-                .map(t -> s.now().since(t).compareTo(ASK_AGAIN) < 0)
+                .queriedNanos()
+                .map(t -> s.now().since(t).compareTo(QUERY_INTERVAL) < 0)
                 .orElse(false);
     }
 
-    /** Why this member could not take over now, if it could not. */
-    static Optional<String> unfit(Situation s, PeerAnswer peer) {
+    static Optional<String> checkCandidate(Situation s, PeerAnswer peer) {
         Candidate candidate = Candidate.of(peer);
-        Optional<Objection> unavailable = Eligibility.unavailable(candidate);
+        Optional<Objection> unavailable = Eligibility.checkAvailability(candidate);
         if (unavailable.isPresent()) {
             return Optional.of(
-                    "member %s is %s".formatted(peer.name(), unavailable.get().ofMember()));
+                    "member %s is %s".formatted(peer.name(), unavailable.get().memberPhrase()));
         }
         if (peer.writable()) {
             return Optional.of("member %s is a primary itself".formatted(peer.name()));
@@ -112,12 +104,15 @@ final class Successor {
         if (ahead) {
             return Optional.of("member %s has WAL that this primary never wrote".formatted(peer.name()));
         }
-        return Eligibility.lagging(candidate, s.cluster(), s.settings())
-                .map(lag ->
-                        "Member %s exceeds maximum replication lag: it is %s".formatted(peer.name(), lag.ofMember()));
+        return Eligibility.checkLag(candidate, s.cluster(), s.settings())
+                .map(lag -> "Member %s exceeds maximum replication lag: it is %s"
+                        .formatted(peer.name(), lag.memberPhrase()));
     }
 
-    /** By pg_stat_replication, if the agent can read that. One that streams from another replica is not in there. */
+    /**
+     * Returns whether the member is streaming according to pg_stat_replication. True is assumed if the agent cannot
+     * query that view, and for a cascading standby, which does not appear there.
+     */
     static boolean streams(Situation s, NodeName name) {
         return s.postgres().rejectsAgent()
                 || s.postgres().replicas().stream()
@@ -129,7 +124,6 @@ final class Successor {
                         .isPresent();
     }
 
-    /** How far this primary is with going down, from here on. */
     static HandoverMemory.Progress phase(Situation s, HandoverMemory.Phase phase, Optional<String> request) {
         Optional<HandoverMemory.Progress> before = s.memory().handover().progress();
         return new HandoverMemory.Progress(
@@ -139,43 +133,42 @@ final class Successor {
                 s.postgres().wal().written().or(() -> before.flatMap(HandoverMemory.Progress::position)));
     }
 
-    /**
-     * What pg_control says, once it tells of the end that was asked for. From then on nothing is written any more, though the
-     * postmaster may yet be busy sending and archiving.
-     */
-    static Optional<Control> end(Situation s, Optional<HandoverMemory.Progress> stop) {
+    /** Returns pg_control once it shows the requested clean shutdown, after which no more WAL is written. */
+    static Optional<Control> cleanShutdown(Situation s, Optional<HandoverMemory.Progress> stop) {
         return s.postgres().control().filter(c -> c.state().equals("shut down")).filter(c -> stop.flatMap(
                         HandoverMemory.Progress::position)
                 .map(before -> !before.isAfter(c.checkpoint()))
                 .orElse(true));
     }
 
-    /** PostgreSQL was ended by primary_stop_timeout. Its last WAL is not needed: the key sync tells who has all acknowledged commits. */
+    /**
+     * Releases the leader key after PostgreSQL was killed because of primary_stop_timeout. Its last WAL is not needed,
+     * because the /sync key lists the standbys that have all acknowledged commits.
+     */
     static Optional<Decision> afterStopTimeout(Situation s) {
         boolean covered = s.settings().sync().stopTimeout().isPresent()
                 && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
         return covered
                 ? s.then(
                         new Action.ReleaseLeadership(Optional.empty()),
-                        "PostgreSQL did not end cleanly within primary_stop_timeout: releasing the leader key for a synchronous standby")
+                        "PostgreSQL did not shut down within primary_stop_timeout: releasing the leader key, so that a synchronous standby can take over")
                 : Optional.empty();
     }
 
-    /** The first of them that has all WAL. */
-    static Optional<NodeName> whole(Situation s, List<NodeName> candidates, Control end) {
+    static Optional<NodeName> firstWithAllWal(Situation s, List<NodeName> candidates, Control end) {
         return candidates.stream()
                 .map(name -> answer(s, name))
-                .filter(a -> hasAll(a, end))
+                .filter(a -> hasAllWal(a, end))
                 .map(PeerAnswer::name)
                 .findFirst();
     }
 
     /**
-     * The position of the shutdown checkpoint is where its record begins. A member has the record if it has more than that. If it
-     * has much more, it is on another timeline, for this is the last record.
+     * Returns whether the peer has received the old primary's shutdown checkpoint record, so that its position is just
+     * past the record's start. That record is the last, so a peer that is far past it must be on another timeline.
      */
-    private static boolean hasAll(PeerAnswer peer, Control end) {
-        return Eligibility.unavailable(Candidate.of(peer)).isEmpty()
+    private static boolean hasAllWal(PeerAnswer peer, Control end) {
+        return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()
                 && !peer.writable()
                 && peer.timeline().equals(Optional.of(end.timeline()))
                 && peer.position()

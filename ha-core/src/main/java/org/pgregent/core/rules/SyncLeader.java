@@ -18,26 +18,26 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
-import org.pgregent.core.sync.Standbys;
 import org.pgregent.core.sync.SyncPlanner;
 import org.pgregent.core.sync.SyncPlanner.Step;
+import org.pgregent.core.sync.SyncStandbySelector;
 
-/**
- * The leader keeps the key sync and PostgreSQL's {@code synchronous_standby_names} ("the names") in step, in pause too.
- * {@link Standbys} says where to go, {@link SyncPlanner} in which order; {@code docs/synchronous.md} says why.
- */
+/** Keeps the leader's /sync key and synchronous_standby_names consistent, even in pause; see docs/synchronous.md. */
 final class SyncLeader {
 
     private SyncLeader() {}
 
-    /** A checkpoint may take minutes, and commits may be waiting for a dead standby. PostgreSQL completes it without the task. */
-    static boolean isFree(Situation s) {
+    /**
+     * Returns whether the synchronous replication rules may run. They may interrupt a checkpoint task, because commits
+     * must not wait minutes for a dead standby; PostgreSQL completes the checkpoint anyway.
+     */
+    static boolean mayRun(Situation s) {
         return s.postgres().role().isPresent()
                 && s.hasData()
                 && (!s.busy() || s.node().isRunning(TaskKind.CHECKPOINT));
     }
 
-    /** Continues in {@link Maintenance#configuration}, which gives the names back to the user. */
+    /** Deletes the /sync key. {@link Housekeeping} then restores the user's synchronous_standby_names. */
     static Optional<Decision> switchOff(Situation s) {
         return s.iLead()
                         && !s.settings().sync().isOn()
@@ -49,9 +49,7 @@ final class SyncLeader {
                 : Optional.empty();
     }
 
-    // --- before a promotion ----------------------------------------------------------------------------------------
-
-    /** First the key sync, then the names. Empty when both are ready for the first commit. */
+    /** Updates the /sync key, then synchronous_standby_names, for a promotion. Returns empty once both are set. */
     static Optional<Decision> beforePromotion(Situation s) {
         if (!s.settings().sync().isOn()) {
             return Optional.empty();
@@ -64,14 +62,14 @@ final class SyncLeader {
         if (!sync.isLeader(s.me()) || !memory.isSettled(s)) {
             return claim(s, sync);
         }
-        if (s.postgres().sync().freshCopy()) {
-            return unmark(s);
+        if (s.postgres().sync().newClone()) {
+            return markCaughtUp(s);
         }
-        return firstNames(s, sync);
+        return setInitialStandbyNames(s, sync);
     }
 
-    private static Optional<Decision> firstNames(Situation s, SyncView sync) {
-        StandbyNames names = sync.leastNames(s.settings().sync());
+    private static Optional<Decision> setInitialStandbyNames(Situation s, SyncView sync) {
+        StandbyNames names = sync.minimalStandbyNames(s.settings().sync());
         boolean strict = s.settings().sync().strict();
         boolean isSet = s.memory().sync().has(names, Phase.SET)
                 && (!strict || s.postgres().sync().clientsHeld());
@@ -79,9 +77,10 @@ final class SyncLeader {
             return Optional.empty();
         }
         TaskKind next = isSet ? TaskKind.AWAIT_STANDBY_NAMES : TaskKind.SET_STANDBY_NAMES;
-        String late = "the names are not in force yet" + s.lastFailure(next);
+        String late = "the new synchronous_standby_names has not taken effect yet" + s.lastFailure(next);
         if (!strict && s.memory().failure(next).isPresent()) {
-            // A busy checkpointer or a wrong file must not hold up a failover. Without voters all names are safe.
+            // Setting synchronous_standby_names failed, which must not delay the failover. So remove all standbys from
+            // the /sync key and promote anyway: any value of the parameter is then safe.
             return sync.voters().isEmpty() ? Optional.empty() : write(s, SyncView.alone(s.me()), late);
         }
         return isSet
@@ -89,47 +88,52 @@ final class SyncLeader {
                 : set(s, names).or(() -> giveUp(s, next));
     }
 
-    /** Without this write the former leader, which needs no votes, could come back and lead without the commits of this one. */
+    /**
+     * Writes this node into the /sync key as leader before its promotion. Otherwise the former leader, still named
+     * there, could win a later election although it lacks the commits made on this node.
+     */
     private static Optional<Decision> claim(Situation s, SyncView sync) {
-        Verdict verdict = Race.beforeClaim(s);
-        if (verdict instanceof Verdict.Lost && s.isForcedToLead()) {
+        Verdict verdict = Race.checkBeforeSyncClaim(s);
+        if (verdict instanceof Verdict.Lost && s.isFailoverCandidate()) {
             return write(s, SyncView.alone(s.me()), "manual failover to a node that may lack acknowledged commits");
         }
-        return BeforePromotion.unless(s, verdict).or(() -> write(s, sync.claimedBy(s.me()), "before the promotion"));
+        return ElectionRecheck.blockUnlessWon(s, verdict)
+                .or(() -> write(s, sync.claimedBy(s.me()), "updating the /sync key before the promotion"));
     }
 
     private static Optional<Decision> giveUp(Situation s, TaskKind failed) {
-        String why = failed.words() + s.lastFailure(failed);
+        String why = failed.description() + s.lastFailure(failed);
         return s.memory().failure(failed).orElseThrow().times() < 3
-                ? s.waitBecause("not promoting before " + why, RunningTask.SOON)
+                ? s.waitBecause("not promoting until this step succeeds: " + why, RunningTask.SOON)
                 : s.then(
                         new Action.ReleaseLeadership(Optional.empty()),
                         "released the leader key: " + why,
                         s.lettingOthersRace().withoutFailure(failed));
     }
 
-    /** With the mark of a fresh copy this node could not lead again after a crash, and no other node could. */
-    private static Optional<Decision> unmark(Situation s) {
+    /**
+     * Deletes this leader's "new clone" marker file, which excludes a node from elections until it has caught up. If
+     * the file stayed and this leader crashed, neither it nor any other node could be elected.
+     */
+    private static Optional<Decision> markCaughtUp(Situation s) {
         if (s.backingOff(TaskKind.NOTE_CAUGHT_UP)) {
             return s.postgres().isPrimary() ? Optional.empty() : giveUp(s, TaskKind.NOTE_CAUGHT_UP);
         }
-        return s.start(new Action.NoteCaughtUp(), "this node leads, so its data no longer counts as a fresh copy");
+        return s.start(new Action.NoteCaughtUp(), "this cloned node is now the leader: marking it as caught up");
     }
 
     private static Optional<Decision> enable(Situation s) {
-        return s.postgres().sync().freshCopy()
-                ? unmark(s)
+        return s.postgres().sync().newClone()
+                ? markCaughtUp(s)
                 : write(s, SyncView.alone(s.me()), "Enabled synchronous replication");
     }
-
-    // --- as primary ------------------------------------------------------------------------------------------------
 
     static Optional<Decision> manage(Situation s) {
         if (!s.settings().sync().isOn() || !s.iLead() || !s.postgres().isPrimary()) {
             return Optional.empty();
         }
         if (s.sync().filter(sync -> sync.isLeader(s.me())).isEmpty()
-                || s.postgres().sync().freshCopy()) {
+                || s.postgres().sync().newClone()) {
             return enable(s);
         }
         SyncView sync = s.sync().orElseThrow();
@@ -138,28 +142,32 @@ final class SyncLeader {
             return write(
                     s,
                     SyncView.alone(s.me()),
-                    "synchronous_standby_names was changed to '%s' by hand, so %s may lack commits"
+                    "synchronous_standby_names was changed to '%s' outside the agent, so %s may lack commits"
                             .formatted(names, sync.voters()));
         }
         SyncView trusted = sync.keeping(name -> !s.memory().sync().misused().containsKey(name));
         if (!trusted.equals(sync)) {
-            return write(s, trusted, "a foreign connection may have confirmed commits in the name of a voter");
+            return write(
+                    s,
+                    trusted,
+                    "a foreign replication connection may have confirmed commits under the name of a synchronous standby");
         }
         if (!s.memory().sync().isSettled(s)) {
-            return write(s, sync, "an earlier write of the key sync must not take effect later");
+            return write(
+                    s, sync, "rewriting the /sync key, so that an earlier unconfirmed write cannot take effect later");
         }
-        // Without pg_stat_replication all standbys look absent. The names stay while enough of them stream.
+        // If pg_stat_replication cannot be queried, all standbys appear absent. Keep synchronous_standby_names as long
+        // as enough of them report in their member keys that they are streaming.
         boolean unchanged = s.postgres().rejectsAgent()
                 && !names.isEmpty()
                 && names.standbys().stream()
-                                .filter(name -> reports(s, name, Lsn.ZERO))
+                                .filter(name -> hasReportedPosition(s, name, Lsn.ZERO))
                                 .count()
                         >= names.count();
-        return unchanged ? Optional.empty() : endForeign(s).or(() -> nextStep(s, sync, names));
+        return unchanged ? Optional.empty() : terminateForeignSenders(s).or(() -> nextStep(s, sync, names));
     }
 
-    /** By its member key, that standby streams on this primary's timeline and has the WAL up to this position. */
-    private static boolean reports(Situation s, String standby, Lsn position) {
+    private static boolean hasReportedPosition(Situation s, String standby, Lsn position) {
         return s.cluster().members().stream()
                 .filter(m ->
                         m.name().value().equals(standby) && m.replicationState().equals(Optional.of("streaming")))
@@ -168,12 +176,12 @@ final class SyncLeader {
                         m -> m.position().filter(own -> !position.isAfter(own)).isPresent());
     }
 
-    private static Optional<Decision> endForeign(Situation s) {
+    private static Optional<Decision> terminateForeignSenders(Situation s) {
         for (MemberView member : s.cluster().members()) {
-            List<Integer> pids = Standbys.foreign(s, member).stream()
+            List<Integer> pids = SyncStandbySelector.foreignSenders(s, member).stream()
                     .map(SyncState.Sender::pid)
                     .toList();
-            // A program that connects again at once must not keep the leader from all other work.
+            // Terminate these WAL senders at most once per loop_wait, so that reconnects cannot block other rules.
             boolean justEnded = Optional.ofNullable(
                             s.memory().sync().misused().get(member.name().value()))
                     .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
@@ -181,7 +189,7 @@ final class SyncLeader {
             if (!pids.isEmpty() && !justEnded) {
                 return s.start(
                         new Action.EndSenders(pids),
-                        "a foreign replication connection has the name of member %s and could confirm commits in its place: ending it; give it another application_name"
+                        "a foreign replication connection has the name of member %s and could confirm commits in its place: terminating the connection; give that client another application_name"
                                 .formatted(member.name()),
                         s.memory().with(s.memory().sync().misusing(s, member.name())));
             }
@@ -191,7 +199,7 @@ final class SyncLeader {
 
     private static Optional<Decision> nextStep(Situation s, SyncView sync, StandbyNames names) {
         SyncMemory memory = s.memory().sync();
-        StandbyNames wanted = Standbys.wanted(s, sync);
+        StandbyNames wanted = SyncStandbySelector.wanted(s, sync);
         Optional<Step> step = SyncPlanner.next(
                 sync, names, wanted, memory.caughtUp(s), s.settings().sync());
         if (step.isPresent() && step.get() instanceof Step.Names next) {
@@ -199,24 +207,27 @@ final class SyncLeader {
         }
         Optional<SyncView> key = step.map(next -> ((Step.Key) next).sync());
         if (memory.has(names, Phase.IN_FORCE)) {
-            return key.flatMap(next ->
-                    write(s, next, silence(s, sync, next) + "Synchronous standby status assigned to " + next.voters()));
+            return key.flatMap(next -> write(
+                    s,
+                    next,
+                    describeSilentStandbys(s, sync, next) + "Synchronous standby status assigned to " + next.voters()));
         }
-        // The file or a process may still have other names, so voters may only leave.
+        // Until all backends are known to use the current synchronous_standby_names, a new standby may miss commits. So
+        // standbys may be removed from the /sync key here, but not added.
         Optional<Decision> fewer = key.map(next -> sync.keeping(wanted.standbys()::contains))
                 .filter(next -> !next.equals(sync))
-                .flatMap(next -> write(s, next, silence(s, sync, next) + "removing synchronous standbys"));
+                .flatMap(next ->
+                        write(s, next, describeSilentStandbys(s, sync, next) + "removing synchronous standbys"));
         Optional<Decision> towardsInForce = memory.has(names, Phase.SET) ? await(s, names) : set(s, names);
         return sync.quorum() == 0 ? fewer.or(() -> towardsInForce) : towardsInForce.or(() -> fewer);
     }
 
-    /** The reason for the log if voters are removed because they are silent. */
-    private static String silence(Situation s, SyncView sync, SyncView next) {
+    private static String describeSilentStandbys(Situation s, SyncView sync, SyncView next) {
         List<String> silent = sync.voters().stream()
                 .filter(name -> !next.voters().contains(name)
                         && s.memory().sync().silent().missed().containsKey(name))
                 .toList();
-        return silent.isEmpty() ? "" : "Commits are waiting, and %s confirmed nothing for a second. ".formatted(silent);
+        return silent.isEmpty() ? "" : "Commits are waiting, and %s confirmed no WAL for a second. ".formatted(silent);
     }
 
     private static Optional<Decision> write(Situation s, SyncView next, String why) {
@@ -241,19 +252,17 @@ final class SyncLeader {
 
     private static Optional<Decision> await(Situation s, StandbyNames names) {
         boolean wereEmpty = !s.memory().sync().commitsWait();
-        boolean inVain = wereEmpty && s.node().isRunning(TaskKind.CHECKPOINT);
-        return names.isEmpty() || inVain || s.backingOff(TaskKind.AWAIT_STANDBY_NAMES)
+        boolean pointless = wereEmpty && s.node().isRunning(TaskKind.CHECKPOINT);
+        return names.isEmpty() || pointless || s.backingOff(TaskKind.AWAIT_STANDBY_NAMES)
                 ? Optional.empty()
                 : s.start(
                         new Action.AwaitStandbyNames(names, wereEmpty),
-                        "checking that all processes use the names '%s'".formatted(names));
+                        "checking that all PostgreSQL processes use synchronous_standby_names = '%s'".formatted(names));
     }
 
-    // --- strict mode -----------------------------------------------------------------------------------------------
-
     /**
-     * Example: a commit waits for n2 when n1 crashes. After the restart its row is visible on n1, and a failover to n2 would take it back.
-     * So clients are admitted when enough standbys have all that this primary began with.
+     * In strict mode, admits clients only when enough standbys have all WAL that this primary had at startup. A commit
+     * that was waiting for a standby at a crash is visible after the restart, but a failover would lose it.
      */
     static Optional<Decision> admitClients(Situation s) {
         if (!s.postgres().sync().clientsHeld() || s.backingOff(TaskKind.ADMIT_CLIENTS)) {
@@ -262,7 +271,9 @@ final class SyncLeader {
         boolean staysStandby =
                 s.cluster().reachable() && !s.iLead() && !s.node().mayBeWritable();
         if (!s.settings().sync().strict() || staysStandby) {
-            return s.start(new Action.AdmitClients(), "admitting clients: this is no primary in strict mode");
+            return s.start(
+                    new Action.AdmitClients(),
+                    "admitting clients: this node is not a primary with synchronous_mode_strict");
         }
         StandbyNames names = s.postgres().sync().names();
         List<String> ready = names.standbys().stream()
@@ -270,12 +281,14 @@ final class SyncLeader {
                         ? s.postgres()
                                 .wal()
                                 .written()
-                                .filter(end -> reports(s, name, end))
+                                .filter(end -> hasReportedPosition(s, name, end))
                                 .isPresent()
                         : s.memory().sync().caughtUp(s).contains(name))
                 .toList();
         return !names.isEmpty() && ready.size() >= names.count()
-                ? s.start(new Action.AdmitClients(), "admitting clients: all WAL of this primary is on " + ready)
+                ? s.start(
+                        new Action.AdmitClients(),
+                        "admitting clients: all WAL of this primary has been replicated to " + ready)
                 : Optional.empty();
     }
 
@@ -289,7 +302,7 @@ final class SyncLeader {
         Set<String> named = s.postgres().sync().names().standbys();
         String awaited = "Waiting for " + (named.isEmpty() ? "any standby" : named);
         boolean held = s.postgres().sync().clientsHeld();
-        if (Standbys.wanted(s, s.sync().get()).isEmpty()) {
+        if (SyncStandbySelector.wanted(s, s.sync().get()).isEmpty()) {
             return s.waitBecause(
                     "No active replication connections from Patroni members and synchronous_mode_strict is requested. Commits will be delayed. "
                             + awaited + (held ? " before clients are admitted" : ""),

@@ -12,25 +12,24 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.TaskKind;
 
-/** A standby's part in synchronous replication. */
 final class SyncStandby {
 
     private SyncStandby() {}
 
     /**
-     * Example: n2 confirmed a commit, and is then copied anew from the lagging n3. The key sync may still list n2. So n2 neither races
-     * nor votes until it has all that the leader had at some moment after the copy.
+     * Marks a cloned standby as caught up once it reaches a WAL position that the leader had after the clone. Until
+     * then it takes no part in elections: /sync may still list it, but it may lack commits that it once confirmed.
      */
     static Optional<Decision> catchUp(Situation s) {
         StandbyMemory memory = s.memory().standby();
-        if (memory.copyRunsSince().isEmpty() || !s.leaderIsUp()) {
+        if (memory.cloneRunsSince().isEmpty() || !s.leaderIsUp()) {
             return Optional.empty();
         }
         if (memory.goal().isEmpty()) {
             boolean justAsked = s.node().peers().pending()
                     || s.node()
                             .peers()
-                            .askedNanos()
+                            .queriedNanos()
                             .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
                             .isPresent();
             return justAsked
@@ -38,19 +37,22 @@ final class SyncStandby {
                     : s.then(
                             new Action.AskPeers(
                                     List.of(s.leaderMember().orElseThrow().name())),
-                            "a fresh copy is no synchronous standby before it has caught up: asking the leader how far it is, at "
+                            "a cloned node must catch up before it counts as a synchronous standby: querying the leader's WAL position at "
                                     + s.leaderMember()
                                             .flatMap(MemberView::apiUrl)
                                             .orElse("an unknown address"));
         }
         boolean reached =
-                s.place().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
+                s.walEnd().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
         return reached && !s.backingOff(TaskKind.NOTE_CAUGHT_UP)
-                ? s.start(new Action.NoteCaughtUp(), "this copy has caught up with the leader")
+                ? s.start(new Action.NoteCaughtUp(), "this cloned standby has caught up with the leader")
                 : Optional.empty();
     }
 
-    /** Before a stop on request. Meanwhile the member key says nosync, so that commits need not wait for a stopped standby. */
+    /**
+     * Delays a requested stop until the leader has removed this standby from the /sync key, so that commits do not wait
+     * for a stopped standby. Meanwhile the member key carries the tag nosync.
+     */
     static Optional<Decision> awaitRelease(Situation s, Memory next) {
         boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent()
                 && s.leaderIsUp()

@@ -1,2 +1,2 @@
-/** The rules, a file per topic and a method per rule; {@link org.pgregent.core.rules.RuleBook} has them in order. */
+/** The rules of the HA cycle, listed in {@link org.pgregent.core.rules.RuleBook}. Internal API. */
 package org.pgregent.core.rules;

@@ -11,15 +11,14 @@ import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncView;
 
 /**
- * The leader's next write, to PostgreSQL's names or to the key sync. The leader may die after any of them, so each one keeps
- * {@link SyncView#isSafeWith}. Example: n2 is to be replaced by n3. First n2 leaves the key, then the names become n3, and when n3 has
- * caught up it enters the key.
+ * Plans the leader's next write, either to synchronous_standby_names or to the /sync key. The leader may fail after any
+ * write, so each one preserves {@link SyncView#isSafeWith}. Example: to replace n2 by n3, first n2 is removed from the
+ * /sync key, then synchronous_standby_names is set to n3, and n3 is added to the /sync key once it has caught up.
  */
 public final class SyncPlanner {
 
     private SyncPlanner() {}
 
-    /** One write. */
     public sealed interface Step {
         record Names(StandbyNames names) implements Step {}
 
@@ -27,23 +26,25 @@ public final class SyncPlanner {
     }
 
     /**
-     * @param names a step to the key is right only if no process uses other names than these
-     * @param caughtUp standbys that have all WAL that was written under former names
-     * @return empty at the goal, or while a standby has to catch up
+     * Returns the next write, or empty if the target is reached or a standby must catch up first. A returned /sync key
+     * may be written only once all processes use {@code names}, the current synchronous_standby_names. {@code caughtUp}
+     * are the standbys that have all WAL written under earlier values of that parameter.
      */
     public static Optional<Step> next(
             SyncView sync, StandbyNames names, StandbyNames wanted, Set<String> caughtUp, SyncSettings settings) {
         if (settings.strict() && wanted.isEmpty()) {
-            // Commits wait for the last known standbys, which may still lead.
-            return Optional.of(sync.leastNames(settings))
+            // Strict mode without an eligible standby: keep commits waiting for the standbys in the /sync key, so that
+            // those can still be promoted without data loss.
+            return Optional.of(sync.minimalStandbyNames(settings))
                     .filter(last -> !last.equals(names))
                     .map(Step.Names::new);
         }
-        // Step 1: the wanted names, if the present key is safe with them.
+        // Step 1: set the desired synchronous_standby_names if that is safe with the current /sync key.
         if (!names.equals(wanted) && sync.isSafeWith(wanted)) {
             return Optional.of(new Step.Names(wanted));
         }
-        // Step 2: the wanted key. While a standby catches up, it is left out, or in quorum mode the quorum is higher.
+        // Step 2: write the desired /sync key. A standby that is still catching up is left out of it. In quorum mode
+        // that standby is included, and the key's quorum is raised so that it cannot win an election alone.
         Predicate<SyncView> allowed = next -> next.isSafeWith(names) && keepsFormerCommits(sync, next, caughtUp);
         NavigableSet<String> ready = StandbyNames.setOf(wanted.standbys().stream()
                 .filter(name ->
@@ -53,7 +54,7 @@ public final class SyncPlanner {
                 .filter(allowed)
                 .findFirst()
                 .filter(next -> !next.equals(sync));
-        // Step 3: if commits wait for a voter that is not wanted, it leaves the key, so that step 1 becomes possible.
+        // Step 3: remove unwanted standbys from /sync, so that synchronous_standby_names can safely change next.
         NavigableSet<String> staying = sync.keeping(wanted.standbys()::contains).voters();
         if (key.isEmpty() && !names.equals(wanted) && !staying.equals(sync.voters())) {
             key = withQuorums(sync, staying, 0, staying.size()).filter(allowed).findFirst();
@@ -65,7 +66,10 @@ public final class SyncPlanner {
         return IntStream.rangeClosed(lowest, highest).mapToObj(quorum -> new SyncView(sync.leader(), quorum, voters));
     }
 
-    /** Each election under the next key needs a group that could elect under the present one, or a standby that has caught up. */
+    /**
+     * Whether a failover under the new /sync key keeps all commits acknowledged so far. That holds if the key's quorum
+     * grows by one per added standby, or is at least the number of listed standbys that have not caught up.
+     */
     private static boolean keepsFormerCommits(SyncView sync, SyncView next, Set<String> caughtUp) {
         long added = next.voters().stream()
                 .filter(name -> !sync.voters().contains(name))

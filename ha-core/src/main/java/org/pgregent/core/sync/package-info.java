@@ -1,4 +1,4 @@
-/** Synchronous replication: which standbys commits should wait for, and the order of writes that leads there. Pure. */
+/** Selects synchronous standbys and plans a safe sequence of writes to switch to them. No I/O. Internal API. */
 @NullMarked
 package org.pgregent.core.sync;
 

@@ -22,17 +22,17 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
 
 class LeaseKeeperTest {
 
     private long now = Duration.ofHours(1).toNanos();
-    private Duration answerTakes = Duration.ZERO;
+    private Duration responseDelay = Duration.ZERO;
     private boolean answersGetLost;
     private boolean renewalsGetLost;
     private boolean revocationsGetLost;
     private Duration longestTtl = Duration.ofHours(1);
-    private Optional<Lease> former = Optional.empty();
+    private Optional<Lease> previousLease = Optional.empty();
 
     private final Clock clock = new Clock() {
         @Override
@@ -45,7 +45,7 @@ class LeaseKeeperTest {
             return Instant.EPOCH;
         }
     };
-    private final MemoryStore store = new MemoryStore(() -> now, Duration.ofSeconds(1));
+    private final MemoryDcsServer store = new MemoryDcsServer(() -> now, Duration.ofSeconds(1));
     private final LeaseKeeper keeper = new LeaseKeeper(new SlowDcs(), clock);
     private final Settings settings = settings(30);
 
@@ -53,69 +53,70 @@ class LeaseKeeperTest {
         return Settings.from(new DynamicConfig(Map.of("ttl", ttl)), Duration.ofSeconds(20));
     }
 
-    private boolean pass() {
+    private boolean runCycle() {
         return keeper.renewIfDue(settings, false, false, Duration.ofSeconds(3));
     }
 
-    private void after(int seconds) {
+    private void advanceSeconds(int seconds) {
         now += Duration.ofSeconds(seconds).toNanos();
     }
 
     @Test
-    void theLeaseCountsFromBeforeTheRequestNotFromTheAnswer() {
-        answerTakes = Duration.ofSeconds(2);
+    void theTtlCountsFromTheRequestNotFromTheResponse() {
+        responseDelay = Duration.ofSeconds(2);
         long before = now;
-        pass();
+        runCycle();
 
         LeaseView view = keeper.view();
 
-        // Granting the lease took two seconds, and the first renewal was sent after that.
+        // Each DCS request takes 2 s here. The first renewal is sent after the grant has returned, so the ttl counts
+        // from 2 s after the start, not from the renewal's response at 4 s.
         assertThat(view.renewedNanos()).contains(before + Duration.ofSeconds(2).toNanos());
         assertThat(view.writeRight().untilNanos())
                 .isEqualTo(before + Duration.ofSeconds(2 + 30 - 1).toNanos());
     }
 
     @Test
-    void anAnswerThatDidNotComeChangesNothing() {
-        pass();
+    void aLostResponseDoesNotExtendTheLease() {
+        runCycle();
         LeaseView before = keeper.view();
-        after(10);
+        advanceSeconds(10);
         answersGetLost = true;
 
-        assertThat(pass()).isFalse();
+        assertThat(runCycle()).isFalse();
 
         assertThat(keeper.view().writeRight()).isEqualTo(before.writeRight());
         assertThat(keeper.view().lost()).isFalse();
-        assertThat(keeper.view().trouble()).isPresent();
+        assertThat(keeper.view().error()).isPresent();
     }
 
     @Test
     void isRenewedOncePerLoopWait() {
-        pass();
-        after(9);
-        assertThat(pass()).isFalse();
-        after(1);
-        assertThat(pass()).isTrue();
+        runCycle();
+        advanceSeconds(9);
+        assertThat(runCycle()).isFalse();
+        advanceSeconds(1);
+        assertThat(runCycle()).isTrue();
     }
 
     @Test
-    void aLeaseThatIsGoneIsLostForOnePassAndThenReplaced() {
-        pass();
+    void anExpiredLeaseIsReportedLostForOneCycleAndThenReplaced() {
+        runCycle();
         String first = keeper.view().id().orElseThrow();
-        after(31);
+        advanceSeconds(31);
 
-        pass();
+        runCycle();
         assertThat(keeper.view().lost()).isTrue();
         assertThat(keeper.view().isHeld()).isFalse();
 
-        pass();
+        runCycle();
         assertThat(keeper.view().lost()).isFalse();
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(Optional.of(first));
     }
 
     @Test
-    void anotherTtlMeansAnotherLeaseButNotForALeader() {
-        pass();
+    void aTtlChangeReplacesTheLeaseExceptOnTheLeader() {
+        runCycle();
         Optional<String> first = keeper.view().id();
 
         keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
@@ -127,8 +128,8 @@ class LeaseKeeperTest {
     }
 
     @Test
-    void nothingIsWonOnALeaseThatIsPerhapsBeingRevoked() {
-        pass();
+    void aLeaseIsNotUsedWhileItsRevocationMayBePending() {
+        runCycle();
         Optional<String> first = keeper.view().id();
         keeper.abandon();
         revocationsGetLost = true;
@@ -142,11 +143,14 @@ class LeaseKeeperTest {
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(first);
     }
 
-    /** After a restart the configured ttl is 60 s, but the store still has the lease of the former agent, with 30 s. */
+    /**
+     * After an agent restart the configured ttl is 60 s, but the DCS still has the previous agent's 30 s lease. The new
+     * agent must keep that lease, and count with 30 s, for as long as its PostgreSQL may be a primary.
+     */
     @Test
-    void aFormerProcesssLeaseKeepsItsTtlWhileThisNodeMayBeWritable() throws DcsException {
+    void anInheritedLeaseKeepsItsTtlWhileThisNodeMayBeWritable() throws DcsException {
         Lease old = store.grant(Duration.ofSeconds(30));
-        former = Optional.of(old);
+        previousLease = Optional.of(old);
 
         keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
         assertThat(keeper.view().id()).contains(old.id());
@@ -160,13 +164,14 @@ class LeaseKeeperTest {
     }
 
     /**
-     * A store may keep one lease for each node, as ZooKeeper its session. Then asking for a new one would end the former lease
-     * and delete the leader key that hangs on it.
+     * A restarted agent must keep the previous agent's lease even if its first renewal times out. Some DCSs allow only
+     * one lease per node (a ZooKeeper session), so requesting a new lease would revoke the previous one and delete the
+     * leader key that is attached to it.
      */
     @Test
-    void aFormerProcesssLeaseIsNotReplacedBecauseItsFirstRenewalGotNoAnswer() throws DcsException {
+    void anInheritedLeaseIsKeptIfItsFirstRenewalGetsNoResponse() throws DcsException {
         Lease old = store.grant(Duration.ofSeconds(30));
-        former = Optional.of(old);
+        previousLease = Optional.of(old);
         renewalsGetLost = true;
 
         assertThat(keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3)))
@@ -180,53 +185,53 @@ class LeaseKeeperTest {
     }
 
     @Test
-    void aLeaseThatEndedBeforeItsFirstAnswerIsReplaced() {
+    void aLeaseThatExpiredBeforeItsFirstRenewalIsReplaced() {
         renewalsGetLost = true;
-        pass();
-        after(31);
+        runCycle();
+        advanceSeconds(31);
         renewalsGetLost = false;
 
-        assertThat(pass()).isFalse();
-        assertThat(pass()).isTrue();
+        assertThat(runCycle()).isFalse();
+        assertThat(runCycle()).isTrue();
         assertThat(keeper.view().isHeld()).isTrue();
     }
 
     /**
-     * An outside ZooKeeper limits the session timeout, to 40 s by default. If a new ttl is above the limit, the last ttl that
-     * worked is kept: without a lease no node could lead.
+     * An external ZooKeeper limits the session timeout, to 40 s by default. If a new ttl exceeds the limit, the agent
+     * keeps the last accepted ttl, because without a lease no node could be leader.
      */
     @Test
-    void aTtlAboveTheStoresOwnLimitIsAsLongAsBefore() {
-        pass();
+    void keepsThePreviousTtlIfTheNewOneExceedsTheDcsLimit() {
+        runCycle();
         Optional<String> taken = keeper.view().id();
         longestTtl = Duration.ofSeconds(40);
 
         for (int i = 0; i < 6; i++) {
-            after(10);
+            advanceSeconds(10);
             assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                     .isTrue();
             assertThat(keeper.view().id()).isEqualTo(taken);
         }
 
-        // A lost lease is replaced by one as long as before.
+        // A lost lease is replaced by a lease with the last accepted ttl.
         keeper.abandon();
         keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
-        assertThat(keeper.view().trouble()).contains("no longer than PT40S");
+        assertThat(keeper.view().error()).contains("no longer than PT40S");
         assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
 
-        after(10);
+        advanceSeconds(10);
         keeper.renewIfDue(settings(35), false, false, Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(34));
     }
 
-    /** Answers late, or applies the request and gives no answer. */
+    /** A DCS client that can delay its responses, or fail a request with an unknown outcome. */
     private final class SlowDcs implements Dcs {
         private final Dcs memory = new MemoryDcs(store);
 
         private void answer() throws DcsException {
-            now += answerTakes.toNanos();
+            now += responseDelay.toNanos();
             if (answersGetLost) {
                 throw new DcsIndeterminateException("no answer");
             }
@@ -237,8 +242,8 @@ class LeaseKeeperTest {
             if (ttl.compareTo(longestTtl) > 0) {
                 throw new DcsRefusedException("no longer than " + longestTtl);
             }
-            Lease lease = former.isPresent() ? former.get() : memory.grant(ttl, timeout);
-            former = Optional.empty();
+            Lease lease = previousLease.isPresent() ? previousLease.get() : memory.grant(ttl, timeout);
+            previousLease = Optional.empty();
             answer();
             return lease;
         }

@@ -14,19 +14,22 @@ import org.pgregent.core.model.ClusterView;
 
 class StatusBoardTest {
 
-    /** An exception on the agent's thread would end the agent, and with it PostgreSQL. */
+    /**
+     * An exception from one listener must be caught, because it would otherwise terminate the agent, and PostgreSQL
+     * with it.
+     */
     @Test
-    void aListenerThatFailsKeepsNeitherTheAgentNorOtherListenersFromGoingOn() {
+    void aFailingListenerAffectsNeitherTheAgentNorOtherListeners() {
         StatusBoard board = new StatusBoard();
-        List<StatusBoard.Pass> heard = new ArrayList<>();
-        board.onPass(pass -> {
+        List<StatusBoard.Cycle> heard = new ArrayList<>();
+        board.onCycle(pass -> {
             throw new IllegalArgumentException("a blank in a URL");
         });
-        board.onPass(heard::add);
+        board.onCycle(heard::add);
         Decision decision =
                 new Decision(new Action.Wait(), "no action", Memory.startingAt(0), Duration.ofSeconds(1), "a rule");
 
-        board.show(new StatusBoard.Pass(ClusterView.UNKNOWN, null, null, decision, 0, Instant.EPOCH));
+        board.publish(new StatusBoard.Cycle(ClusterView.UNKNOWN, null, null, decision, 0, Instant.EPOCH));
 
         assertThat(heard).hasSize(1);
     }

@@ -25,7 +25,7 @@ import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsSnapshot.Entry;
 import org.pgregent.dcs.spi.Version;
 
-/** Reads keys that Patroni wrote into a store. */
+/** Tests parsing and writing of DCS keys, using snapshots captured from a Patroni cluster. */
 class ClusterLayoutTest {
 
     private final ClusterLayout layout = new ClusterLayout("/service/bench");
@@ -44,7 +44,7 @@ class ClusterLayoutTest {
                 "09-one-stopped",
                 "10-one-gone"
             })
-    void everyCapturedStoreParsesAndWritesBackByteForByte(String situation) throws IOException {
+    void everyCapturedSnapshotRoundTripsByteForByte(String situation) throws IOException {
         DcsSnapshot store = captured(situation);
 
         ClusterView view = layout.parse(store, 7);
@@ -82,7 +82,7 @@ class ClusterLayoutTest {
     }
 
     @Test
-    void readsWhatTheRulesNeed() throws IOException {
+    void parsesLeaderTimelineAndMembers() throws IOException {
         ClusterView view = layout.parse(captured("08-after-switchover"), 7);
 
         assertThat(view.leader().orElseThrow().name()).isEqualTo(new NodeName("n1"));
@@ -92,26 +92,27 @@ class ClusterLayoutTest {
         assertThat(n0.role()).isEqualTo("replica");
         assertThat(n0.timeline()).contains(new Timeline(2));
         assertThat(n0.asUpstream().orElseThrow().port()).isEqualTo(15400);
-        assertThat(view.leaderMember().orElseThrow().saysPrimary()).isTrue();
+        assertThat(view.leaderMember().orElseThrow().reportsPrimary()).isTrue();
     }
 
     @Test
-    void readsWhatWasAskedForInEveryFormAndTakesNonsenseForNothing() {
-        assertThat(asked("{\"leader\":\"n0\",\"member\":\"n1\",\"scheduled_at\":\"2037-01-01T00:00:00+00:00\"}"))
+    void parsesEveryFormOfTheFailoverKeyAndIgnoresInvalidValues() {
+        assertThat(parseFailover(
+                        "{\"leader\":\"n0\",\"member\":\"n1\",\"scheduled_at\":\"2037-01-01T00:00:00+00:00\"}"))
                 .isEqualTo(new FailoverRequest(
                         Optional.of("n0"), Optional.of("n1"), Optional.of("2037-01-01T00:00:00+00:00")));
-        assertThat(asked("{\"member\":\"n1\"}"))
+        assertThat(parseFailover("{\"member\":\"n1\"}"))
                 .isEqualTo(new FailoverRequest(Optional.empty(), Optional.of("n1"), Optional.empty()));
-        assertThat(asked("n0:n1"))
+        assertThat(parseFailover("n0:n1"))
                 .isEqualTo(new FailoverRequest(Optional.of("n0"), Optional.of("n1"), Optional.empty()));
-        assertThat(asked(":n1").isSwitchover()).isFalse();
+        assertThat(parseFailover(":n1").isSwitchover()).isFalse();
         for (String nothing :
                 List.of("{}", "", "[]", "{\"leader\":null}", "{\"member\":\"\"}", "nonsense", "{broken:")) {
-            assertThat(asked(nothing)).as(nothing).isEqualTo(FailoverRequest.NONE);
+            assertThat(parseFailover(nothing)).as(nothing).isEqualTo(FailoverRequest.NONE);
         }
     }
 
-    private FailoverRequest asked(String text) {
+    private FailoverRequest parseFailover(String text) {
         java.util.TreeMap<String, DcsSnapshot.Entry> entries = new java.util.TreeMap<>();
         entries.put(
                 layout.failover(),
@@ -126,7 +127,7 @@ class ClusterLayoutTest {
     }
 
     @Test
-    void aNewPositionKeepsSlotsAndWhatWeDoNotKnow() throws IOException {
+    void aStatusUpdateKeepsSlotsAndUnknownFields() throws IOException {
         ClusterView view = layout.parse(captured("01-three-nodes"), 7);
         Map<String, Object> strange = new java.util.LinkedHashMap<>(
                 view.status().orElseThrow().value().fields());
@@ -142,7 +143,7 @@ class ClusterLayoutTest {
     }
 
     @Test
-    void whatCannotBeParsedIsEmptyAndNeverAnError() {
+    void unparsableKeysAreTreatedAsEmpty() {
         TreeMap<String, Entry> keys = new TreeMap<>();
         for (String key : List.of("config", "status", "history", "members/a", "failover", "sync", "initialize")) {
             keys.put("/service/bench/" + key, entry("{nonsense", false));
@@ -162,7 +163,7 @@ class ClusterLayoutTest {
     }
 
     @Test
-    void readsAgentsOfOldVersions() {
+    void parsesKeysOfOldPatroniVersions() {
         TreeMap<String, Entry> keys = new TreeMap<>();
         keys.put(
                 "/service/bench/members/old",
@@ -177,7 +178,7 @@ class ClusterLayoutTest {
     }
 
     @Test
-    void writesNonAsciiAsOthersDo() {
+    void escapesNonAsciiAsPatroniDoes() {
         assertThat(text(layout.renderObject(Map.of("k", "\u00fc\ud83d\ude00"))))
                 .isEqualTo("{\"k\":\"\\u00fc\\ud83d\\ude00\"}");
     }

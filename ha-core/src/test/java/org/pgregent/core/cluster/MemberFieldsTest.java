@@ -65,7 +65,7 @@ class MemberFieldsTest {
     }
 
     @Test
-    void aProxyIsPublishedWhereThereIsOne() {
+    void publishesTheProxyUrlIfConfigured() {
         NodeView node = node(TaskKind.STOP, TaskView.Phase.DONE);
 
         assertThat(fields(Optional.of("postgres://p:6432/postgres")).of(node, false, Optional.empty(), false))
@@ -75,7 +75,7 @@ class MemberFieldsTest {
     }
 
     @Test
-    void addressesArePublishedAsTheyAreAtTheMoment() {
+    void publishesTheCurrentAddresses() {
         NodeView node = node(TaskKind.STOP, TaskView.Phase.DONE);
         AtomicReference<MemberFields.Addresses> now =
                 new AtomicReference<>(new MemberFields.Addresses("postgres://h:1/x", Optional.empty(), "http://h:2/"));
@@ -88,7 +88,7 @@ class MemberFieldsTest {
     }
 
     @Test
-    void aPlannedRestartIsPublishedAsTheReferenceDoes() {
+    void publishesAScheduledRestartAsPatroniDoes() {
         MemberFields fields = fields(Optional.empty());
         RestartPlan plan = new RestartPlan(
                 "2037-01-01T00:00:00+00:00",
@@ -104,9 +104,12 @@ class MemberFieldsTest {
                         + "\"postmaster_start_time\":\"2026-11-21 03:28:14.501620+00:00\"}");
     }
 
-    /** If this node does not answer, the other nodes take its role from the member key when they race for the lead. */
+    /**
+     * The member key must not say "primary" during crash recovery. If this node is unreachable in a leader election,
+     * the other nodes take its role from that key.
+     */
     @Test
-    void aServerThatRecoversWithTheDoorShutIsNoPrimary() {
+    void aServerInCrashRecoveryIsNotPublishedAsPrimary() {
         PostgresView starting = PostgresView.of(DataDir.PRESENT, Process.STARTING);
 
         assertThat(role(TaskKind.START_PRIMARY, starting)).isEqualTo("primary");
@@ -120,7 +123,7 @@ class MemberFieldsTest {
     }
 
     @Test
-    void statesAreTheContractsWords() {
+    void usesPatronisStateNames() {
         assertThat(MemberFields.state(node(TaskKind.RESTART_PRIMARY, TaskView.Phase.RUNNING)))
                 .isEqualTo("restarting");
         assertThat(MemberFields.state(node(TaskKind.RESTART_REPLICA, TaskView.Phase.FAILED)))
@@ -130,20 +133,20 @@ class MemberFieldsTest {
     }
 
     @Test
-    void whoeverMakesTheClusterTellsWhetherACommandOfTheUsersDoes() {
-        assertThat(making(NodeView.Bootstrap.INITDB, TaskView.Phase.RUNNING, Process.STOPPED))
+    void theStateDistinguishesInitdbFromCustomBootstrap() {
+        assertThat(bootstrapState(NodeView.Bootstrap.INITDB, TaskView.Phase.RUNNING, Process.STOPPED))
                 .isEqualTo("initializing new cluster");
-        assertThat(making(NodeView.Bootstrap.INITDB, TaskView.Phase.FAILED, Process.STOPPED))
+        assertThat(bootstrapState(NodeView.Bootstrap.INITDB, TaskView.Phase.FAILED, Process.STOPPED))
                 .isEqualTo("initdb failed");
-        assertThat(making(NodeView.Bootstrap.COMMAND, TaskView.Phase.RUNNING, Process.STOPPED))
+        assertThat(bootstrapState(NodeView.Bootstrap.COMMAND, TaskView.Phase.RUNNING, Process.STOPPED))
                 .isEqualTo("running custom bootstrap script");
-        assertThat(making(NodeView.Bootstrap.COMMAND, TaskView.Phase.RUNNING, Process.STARTING))
+        assertThat(bootstrapState(NodeView.Bootstrap.COMMAND, TaskView.Phase.RUNNING, Process.STARTING))
                 .isEqualTo("starting after custom bootstrap");
-        assertThat(making(NodeView.Bootstrap.COMMAND, TaskView.Phase.FAILED, Process.STOPPED))
+        assertThat(bootstrapState(NodeView.Bootstrap.COMMAND, TaskView.Phase.FAILED, Process.STOPPED))
                 .isEqualTo("custom bootstrap failed");
     }
 
-    private static String making(NodeView.Bootstrap bootstrap, TaskView.Phase phase, Process process) {
+    private static String bootstrapState(NodeView.Bootstrap bootstrap, TaskView.Phase phase, Process process) {
         return MemberFields.state(
                 node(bootstrap, TaskKind.INITDB, phase, PostgresView.of(DataDir.UNFINISHED, process)));
     }

@@ -25,13 +25,21 @@ import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 
-/** The expected callbacks are those that Patroni was seen to run in the same situations. */
+/**
+ * Checks which callbacks (on_start, on_stop and so on) the agent runs as PostgreSQL changes state. The expected values
+ * are those that Patroni was observed to run in the same situations.
+ */
 class CallbackStateTest {
 
     /**
-     * The situations in order. {@code P1}: a primary with the first postmaster; {@code R2}: a replica with the second; {@code -}:
-     * stopped. Behind a slash: the present or last task. {@code .}: the agent was asked to end; {@code !}: another node leads;
-     * {@code ?}: the store does not answer.
+     * Each row has a description, a sequence of observed states, and the expected callbacks. A state is written as:
+     *
+     * <ul>
+     * <li>{@code P1}: primary with postmaster number 1; {@code R2}: standby with postmaster number 2; {@code -}:
+     *     stopped
+     * <li>after a slash: the current or last background task
+     * <li>suffix {@code .}: the agent is shutting down; {@code !}: another node is leader; {@code ?}: the DCS is down
+     * </ul>
      */
     @ParameterizedTest(name = "{0}")
     @CsvSource({
@@ -58,27 +66,27 @@ class CallbackStateTest {
         "the store is away,              P1 P1? -/STOP? -/START_REPLICA? R2?,"
                 + " on_start primary; on_stop demoted; on_role_change replica",
     })
-    void tells(String what, String seen, String expected) {
-        CallbackState told = CallbackState.NOTHING;
-        List<String> heard = new ArrayList<>();
-        for (String look : seen.trim().split(" ")) {
-            CallbackState.Next next = told.after(cluster(look), node(look), false);
-            told = next.told();
-            next.callback().map(CallbackStateTest::words).ifPresent(heard::add);
+    void runsTheExpectedCallbacks(String what, String seen, String expected) {
+        CallbackState callbackState = CallbackState.NOTHING;
+        List<String> callbacks = new ArrayList<>();
+        for (String observed : seen.trim().split(" ")) {
+            CallbackState.Next next = callbackState.after(cluster(observed), node(observed), false);
+            callbackState = next.reported();
+            next.callback().map(CallbackStateTest::format).ifPresent(callbacks::add);
         }
-        assertThat(String.join("; ", heard)).as(what).isEqualTo(expected);
+        assertThat(String.join("; ", callbacks)).as(what).isEqualTo(expected);
     }
 
-    private static String words(Callback callback) {
-        return callback.event().key() + " " + callback.role().word();
+    private static String format(Callback callback) {
+        return callback.event().key() + " " + callback.role().patroniName();
     }
 
-    private static ClusterView cluster(String look) {
+    private static ClusterView cluster(String observed) {
         ClusterView known = ClusterView.UNKNOWN;
-        Optional<LeaderView> leader =
-                Optional.of(new LeaderView(new NodeName(look.contains("!") ? "n2" : "n1"), Optional.of("lease"), "v"));
+        Optional<LeaderView> leader = Optional.of(
+                new LeaderView(new NodeName(observed.contains("!") ? "n2" : "n1"), Optional.of("lease"), "v"));
         return new ClusterView(
-                !look.contains("?"),
+                !observed.contains("?"),
                 0,
                 Optional.empty(),
                 known.initialize(),
@@ -92,8 +100,8 @@ class CallbackStateTest {
                 known.history());
     }
 
-    private static NodeView node(String look) {
-        String[] parts = look.replaceAll("[!?.]", "").split("/");
+    private static NodeView node(String observed) {
+        String[] parts = observed.replaceAll("[!?.]", "").split("/");
         Optional<TaskView> task = parts.length < 2
                 ? Optional.empty()
                 : Optional.of(new TaskView(
@@ -115,22 +123,22 @@ class CallbackStateTest {
                 PeerAnswers.NONE,
                 false,
                 Optional.empty(),
-                look.endsWith("."),
+                observed.endsWith("."),
                 List.of(),
                 Membership.NONE);
     }
 
-    private static PostgresView postgres(String look) {
+    private static PostgresView postgres(String observed) {
         PostgresView stopped = PostgresView.of(DataDir.PRESENT, Process.STOPPED);
-        return look.equals("-")
+        return observed.equals("-")
                 ? stopped
                 : new PostgresView(
                         stopped.dataDir(),
                         Process.RUNNING,
                         PostgresView.Probe.ANSWERED,
-                        Optional.of(look.startsWith("P") ? Role.PRIMARY : Role.REPLICA),
-                        look.startsWith("R"),
-                        Optional.of(look.substring(1)),
+                        Optional.of(observed.startsWith("P") ? Role.PRIMARY : Role.REPLICA),
+                        observed.startsWith("R"),
+                        Optional.of(observed.substring(1)),
                         stopped.wal(),
                         stopped.control(),
                         stopped.upstream(),
@@ -143,6 +151,6 @@ class CallbackStateTest {
                         stopped.postmasterStart(),
                         stopped.serverVersion(),
                         SyncState.NONE,
-                        stopped.trouble());
+                        stopped.error());
     }
 }

@@ -20,7 +20,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Membership;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PeerAnswers;
@@ -39,40 +39,47 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 
 /**
- * A situation written as text, a line per input:
+ * The inputs of one HA cycle of node n1, parsed from text. The first token of each line names the input:
  *
  * <pre>
- * cluster leader=n2 init=ID optime=100 history=1/n2   (or: away; leader=NAME/other: on another lease than this node's)
- *         failover=n1/n2@+60s                         (leader/candidate, each may be missing; @: scheduled for then)
- * member n2 primary lsn=100 tl=2                      (state=… tags=nofailover,clonefrom no-checkpoint; ours: runs this program;
- *                                                      outside: follows a primary that this store does not know;
- *                                                      apart: does not stream from this primary; promoted: is about to be primary)
- * node replica lsn=90 tl=1 lease=15s guard=armed      (lease=none|lost|TIME left before D - B; guard=absent|idle|armed;
- *                                                      old-ttl: the lease has another ttl than the configured one)
- * settings pause use_pg_rewind ttl=30
- * node … stranger                                     (was never a member here; upgraded: it was, with another identifier;
- *                                                      copied: on another machine; moved: of another scope)
- * cluster … published=n2:95,perm:90                   (the slots in status)
- * cluster … given=2                                   (the last timeline that a promotion took; memory … next=2: this node's)
- * node … slots=n2 idle-slots feedback                 (inactive; with feedback: and with an xmin)
- * node … slots=a:logical,b:failover,c:synced          (the last two are of PostgreSQL 17)
- * settings slots ignore_slots=type:logical,name:a     (slots: perm, which is physical; slots=a:logical: others)
- * node … tl=2 fork=70                                 (where it left timeline 1; by history=1 the cluster did at 50)
- * node replica short                                  (replay has paused: the primary has a higher max_connections)
- * node replica replay-paused                          (by an operator)
- * node running rejects                                (rejects the agent's login; node starting shutting-down: a smart shutdown)
- * memory … broken=400s standbysAt=90                  (no sign of life since then; the members' position at the last decision)
- * node … started=-60s pending order=restart/role:replica
- * node … task=STOP/DONE since=20s                     (without a phase the task is running)
- * memory … unseen=25s away back=2s decided=100 onceMore
- * memory … withData=n2 ledBefore received=100 receivedFor=8s
- * memory … restarting=CHECKPOINT planned=+60s/role:replica
- * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80 handedOver=1s tookIt
+ * cluster leader=n2 init=ID optime=100 history=1/n2
+ *     away                       the DCS is unreachable
+ *     leader=NAME/other          the leader key is not attached to this node's lease
+ *     failover=n1/n2@+60s        leader/candidate, both optional, and the scheduled time
+ *     published=n2:95,perm:90    the slot positions in the /status key
+ *     given=2                    the last timeline reserved for a promotion (memory next=2: by this node)
+ * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
+ *     ours                       runs pgregent
+ *     outside                    follows a primary that is not a member in this DCS
+ *     apart                      does not stream from this node
+ *     promoted                   is about to become primary
+ * node replica lsn=90 tl=1 started=-60s pending order=restart/role:replica
+ *     lease=none|lost|15s        15s is the time until a primary must stop
+ *     old-ttl                    the ttl of the lease differs from the configured ttl
+ *     guard=absent|idle|armed
+ *     stranger                   was never a member of this cluster
+ *     upgraded                   was a member, with another system identifier
+ *     copied, moved              was a member on another machine, or under another scope
+ *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin
+ *     slots=a:logical,b:failover,c:synced   (failover and synced slots exist since PostgreSQL 17)
+ *     tl=2 fork=70               left timeline 1 at LSN 70; with history=1 the cluster left it at 50
+ *     replica short              replay has paused because the primary has a higher max_connections
+ *     replica replay-paused      an operator has paused replay
+ *     running rejects            PostgreSQL rejects the agent's credentials
+ *     starting shutting-down     a smart shutdown is in progress
+ *     task=STOP/DONE since=20s   the background task; without a phase it is running
+ * settings pause use_pg_rewind ttl=30 ignore_slots=type:logical,name:a
+ *     slots                      one permanent physical slot, perm; slots=a:logical defines others
+ * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
+ *     handedOver=1s tookIt unseen=25s away back=2s decided=100 onceMore withData=n2 ledBefore
+ *     received=100 receivedFor=8s restarting=CHECKPOINT planned=+60s/role:replica
+ *     broken=400s                the time since the primary's last sign of life
+ *     standbysAt=90              the members' WAL position in the previous HA cycle
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
- * failsafe key=n1,n2                                  (see FailsafeStory)
+ * failsafe key=n1,n2             see {@link FailsafeTokens}
  * </pre>
  *
- * <p>The words of synchronous replication are in {@link SyncWords}.
+ * <p>{@link SyncTokens} describes the tokens for synchronous replication.
  */
 final class Scenario {
 
@@ -83,29 +90,29 @@ final class Scenario {
 
     private final Map<String, Object> config = new LinkedHashMap<>();
     private final List<MemberView> members = new ArrayList<>();
-    private Words cluster = new Words("");
-    private Words node = new Words("stopped");
-    private Words memory = new Words("");
-    private Words peers = new Words("");
-    private FailsafeStory failsafe = new FailsafeStory(Map.of());
+    private Tokens cluster = new Tokens("");
+    private Tokens node = new Tokens("stopped");
+    private Tokens memory = new Tokens("");
+    private Tokens peers = new Tokens("");
+    private FailsafeTokens failsafe = new FailsafeTokens(Map.of());
 
-    /** The words of a line: {@code name=value}, or bare. */
-    static final class Words {
-        private final Map<String, String> words = new LinkedHashMap<>();
+    /** The tokens of one scenario line, each either {@code name=value} or a bare name. */
+    static final class Tokens {
+        private final Map<String, String> tokens = new LinkedHashMap<>();
 
-        Words(String line) {
+        Tokens(String line) {
             for (String word : line.trim().split("\\s+")) {
                 int eq = word.indexOf('=');
-                words.put(eq < 0 ? word : word.substring(0, eq), eq < 0 ? "" : word.substring(eq + 1));
+                tokens.put(eq < 0 ? word : word.substring(0, eq), eq < 0 ? "" : word.substring(eq + 1));
             }
         }
 
         boolean has(String word) {
-            return words.containsKey(word);
+            return tokens.containsKey(word);
         }
 
         Optional<String> get(String word) {
-            return Optional.ofNullable(words.get(word));
+            return Optional.ofNullable(tokens.get(word));
         }
 
         Optional<Long> number(String word) {
@@ -128,13 +135,13 @@ final class Scenario {
             String key = line.split("\\s+", 2)[0];
             String rest = line.substring(key.length());
             switch (key) {
-                case "cluster" -> scenario.cluster = new Words(rest);
+                case "cluster" -> scenario.cluster = new Tokens(rest);
                 case "member" -> scenario.members.add(member(rest.trim()));
-                case "node" -> scenario.node = new Words(rest);
-                case "settings" -> scenario.settings(new Words(rest));
-                case "memory" -> scenario.memory = new Words(rest);
-                case "failsafe" -> scenario.failsafe = new FailsafeStory(new Words(rest).words);
-                case "peers" -> scenario.peers = new Words(rest);
+                case "node" -> scenario.node = new Tokens(rest);
+                case "settings" -> scenario.settings(new Tokens(rest));
+                case "memory" -> scenario.memory = new Tokens(rest);
+                case "failsafe" -> scenario.failsafe = new FailsafeTokens(new Tokens(rest).tokens);
+                case "peers" -> scenario.peers = new Tokens(rest);
                 default -> throw new IllegalArgumentException("not understood: " + line);
             }
         }
@@ -145,7 +152,7 @@ final class Scenario {
         return decide(decider, clusterView());
     }
 
-    /** Decides on this view of the cluster instead of the one in the text. */
+    /** Runs the decider on the given cluster view instead of the view that the scenario text describes. */
     Decision decide(Decider decider, ClusterView cluster) {
         DynamicConfig given = cluster.config().map(Versioned::value).orElse(new DynamicConfig(config));
         Settings settings = Settings.from(given, Duration.ofSeconds(20));
@@ -153,9 +160,9 @@ final class Scenario {
         return decider.decide(cluster, nodeView(settings), settings, now, memoryNow());
     }
 
-    private void settings(Words words) {
+    private void settings(Tokens words) {
         Map<String, Object> postgresql = new LinkedHashMap<>();
-        words.words.forEach((name, value) -> {
+        words.tokens.forEach((name, value) -> {
             Object given = value.isEmpty() ? Boolean.TRUE : value;
             if (name.startsWith("use_") || name.startsWith("remove_") || name.equals("pre_promote")) {
                 postgresql.put(name, given);
@@ -179,8 +186,8 @@ final class Scenario {
     }
 
     private static MemberView member(String line) {
-        Words w = new Words(line);
-        String name = w.words.keySet().iterator().next();
+        Tokens w = new Tokens(line);
+        String name = w.tokens.keySet().iterator().next();
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("conn_url", "postgres://" + name + ":5432/postgres");
         fields.put("api_url", "http://" + name + ":8008/patroni");
@@ -227,17 +234,20 @@ final class Scenario {
                         ? Optional.empty()
                         : Optional.of(new Versioned<>(new DynamicConfig(config), "v-config")),
                 cluster.get("leader").map(Scenario::leader),
-                withOwnRecord(),
+                membersIncludingSelf(),
                 status(),
                 cluster.get("failover").map(Scenario::failover),
-                cluster.get("sync").map(SyncWords::key),
+                cluster.get("sync").map(SyncTokens::key),
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history));
         return cluster.has("away") ? view.unreachable("the store does not answer") : view;
     }
 
-    /** A replica that took the leader key says so in its member key before it is promoted. */
-    private List<MemberView> withOwnRecord() {
+    /**
+     * Returns the members of the scenario. If n1 (the node under test) is a standby that holds the leader key, it is
+     * added with the role "promoted", which a real agent would publish before its promotion.
+     */
+    private List<MemberView> membersIncludingSelf() {
         List<MemberView> all = new ArrayList<>(members);
         boolean told = members.stream().anyMatch(m -> m.name().value().equals("n1"));
         if (!told && node.has("replica") && cluster.get("leader").equals(Optional.of("n1"))) {
@@ -289,7 +299,7 @@ final class Scenario {
         return WALL.plus(seconds(fromNow));
     }
 
-    /** {@code n1/n2@+60s}: n1 is to hand over to n2, in a minute. */
+    /** Parses the /failover key: {@code n1/n2@+60s} is a switchover from n1 to n2, scheduled in 60 s. */
     private static Versioned<FailoverRequest> failover(String text) {
         String[] parts = text.split("@", 2);
         String[] names = parts[0].split("/", 2);
@@ -307,7 +317,7 @@ final class Scenario {
                 "v-failover");
     }
 
-    /** {@code 2/n3}: two switches, the last one to n3. */
+    /** Parses the /history key: {@code 2/n3} means two timeline switches, of which the last made n3 the leader. */
     private static Versioned<List<HistoryEntry>> history(String text) {
         String[] parts = text.split("/", 2);
         long last = Long.parseLong(parts[0]);
@@ -337,12 +347,15 @@ final class Scenario {
                 node.has("promotion-asked"),
                 node.has("claim") ? Optional.of("v-init") : Optional.empty(),
                 node.has("shutdown"),
-                orders(),
+                requests(),
                 membership(),
                 failsafe.view());
     }
 
-    /** What this node's note in its state folder says about the cluster. */
+    /**
+     * Returns the system identifier of the cluster that this node last belonged to, and whether its data was copied or
+     * moved. A real agent reads these facts from its state directory.
+     */
     private Membership membership() {
         boolean moved = node.has("moved");
         Optional<SystemId> here = node.has("stranger") || moved
@@ -351,25 +364,29 @@ final class Scenario {
         return new Membership(here, moved ? Optional.of(new SystemId(ID)) : Optional.empty(), node.has("copied"));
     }
 
-    /** {@code order=restart/role:replica}: restart, planned (in an hour), unplanned, copy, copy/force, copy/from_leader. */
-    private List<NodeOrder.Placed> orders() {
+    /**
+     * Parses the operator's request from a token such as {@code order=restart/role:replica}. The request kinds are
+     * {@code restart}, {@code planned} (a restart scheduled in an hour), {@code unplanned} (cancels the scheduled
+     * restart) and {@code copy} (reinit, also as {@code copy/force} or {@code copy/from_leader}).
+     */
+    private List<NodeRequest.Submitted> requests() {
         return node.get("order").stream()
                 .map(text -> {
                     String[] parts = text.split("/", 2);
                     String rest = parts.length > 1 ? parts[1] : "";
                     RestartRequest request = new RestartRequest(rest.isEmpty() ? Map.of() : tags(rest));
-                    NodeOrder order =
+                    NodeRequest order =
                             switch (parts[0]) {
-                                case "restart" -> new NodeOrder.Restart(request);
+                                case "restart" -> new NodeRequest.Restart(request);
                                 case "planned" ->
-                                    new NodeOrder.PlanRestart(
+                                    new NodeRequest.PlanRestart(
                                             WALL.plusSeconds(3600).toString(), request);
-                                case "unplanned" -> new NodeOrder.CancelRestart();
+                                case "unplanned" -> new NodeRequest.CancelRestart();
                                 case "copy" ->
-                                    new NodeOrder.Reinitialize(rest.equals("force"), rest.equals("from_leader"));
+                                    new NodeRequest.Reinitialize(rest.equals("force"), rest.equals("from_leader"));
                                 default -> throw new IllegalArgumentException("not understood: " + text);
                             };
-                    return new NodeOrder.Placed(7, order);
+                    return new NodeRequest.Submitted(7, order);
                 })
                 .toList();
     }
@@ -432,7 +449,7 @@ final class Scenario {
                         : Optional.of(settings.postgresIn(clusterView()).fingerprint()),
                 node.get("started").map(Scenario::wall),
                 OptionalInt.of(150018),
-                SyncWords.state(node, primary ? streamingMembers() : List.of()),
+                SyncTokens.state(node, primary ? streamingMembers() : List.of()),
                 Optional.empty());
     }
 
@@ -525,7 +542,7 @@ final class Scenario {
 
     private PeerAnswers peerAnswers() {
         List<PeerAnswers.PeerAnswer> answers = new ArrayList<>();
-        peers.words.forEach((name, text) -> {
+        peers.tokens.forEach((name, text) -> {
             if (text.equals("unreachable")) {
                 answers.add(PeerAnswers.PeerAnswer.unreachable(new NodeName(name)));
             } else if (text.equals("down")) {
@@ -552,7 +569,7 @@ final class Scenario {
         return new Memory(
                 started,
                 memory.get("ending"),
-                storeMemory(started),
+                dcsMemory(started),
                 leaderMemory(),
                 new FencingMemory(
                         memory.has("mustStop"), memory.has("outageStopped"), ago("guardTried"), failsafe.memory()),
@@ -567,8 +584,8 @@ final class Scenario {
                 handoverMemory(),
                 new RecoveryMemory(Optional.empty(), verdict()),
                 restartMemory(),
-                SyncWords.leader(memory, node),
-                SyncWords.standby(memory),
+                SyncTokens.leader(memory, node),
+                SyncTokens.standby(memory),
                 new TaskMemory(failures(), 0));
     }
 
@@ -576,8 +593,8 @@ final class Scenario {
         return memory.time(word).map(time -> NOW - time.toNanos());
     }
 
-    private StoreMemory storeMemory(long started) {
-        return new StoreMemory(
+    private DcsMemory dcsMemory(long started) {
+        return new DcsMemory(
                 memory.has("back") ? NOW : ago("unseen").orElse(started),
                 memory.has("away") && !memory.has("back"),
                 ago("back"),
@@ -586,7 +603,7 @@ final class Scenario {
                 ago("leaderless"),
                 memory.get("lastLeader").map(NodeName::new),
                 false,
-                ago("idleClaim").map(since -> new StoreMemory.IdleClaim("v-init", since)),
+                ago("idleClaim").map(since -> new DcsMemory.IdleClaim("v-init", since)),
                 memory.get("withData").map(NodeName::new));
     }
 
@@ -607,7 +624,7 @@ final class Scenario {
         return new PromotionMemory(
                 memory.number("decided")
                         .map(lsn -> new PromotionMemory.Check(
-                                Optional.of(new PromotionMemory.Place(new Timeline(1), new Lsn(lsn))),
+                                Optional.of(new PromotionMemory.WalEnd(new Timeline(1), new Lsn(lsn))),
                                 memory.has("onceMore"))),
                 memory.number("next").map(Timeline::new),
                 memory.has("allowed"),
@@ -631,11 +648,11 @@ final class Scenario {
         return new HandoverMemory(request, progress, ago("handedOver"));
     }
 
-    private Optional<RecoveryMemory.Verdict> verdict() {
+    private Optional<RecoveryMemory.DivergenceResult> verdict() {
         return memory.get("verdict")
                 .map(text -> text.split("/"))
-                .map(parts -> new RecoveryMemory.Verdict(
-                        new RecoveryMemory.Rival(
+                .map(parts -> new RecoveryMemory.DivergenceResult(
+                        new RecoveryMemory.ComparedLeader(
                                 new NodeName(parts[0]), Optional.of(new Timeline(Long.parseLong(parts[1])))),
                         TaskView.Divergence.valueOf(parts[2]),
                         ago("judged").orElse(NOW),

@@ -17,16 +17,16 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.rules.RuleBook;
 
 /**
- * Runs the stories in {@code src/test/resources/scenarios}. A story is comment lines, the situation, and the expected decision
- * behind an arrow. After a deliberate change run with {@code -Drewrite=true} and commit the difference if you can say why each
- * line of it is wanted.
+ * Runs the scenario tests in {@code src/test/resources/scenarios}. Each consists of comment lines, the inputs (see
+ * {@link Scenario}) and the expected decision after an arrow. After an intended change of behavior, regenerate the
+ * expected decisions with {@code -Drewrite=true} and review every changed line before committing.
  */
 class ScenariosTest {
 
-    private static final Path FOLDER = Path.of("src/test/resources/scenarios");
+    private static final Path DIRECTORY = Path.of("src/test/resources/scenarios");
     private static final Decider DECIDER = new Decider(RuleBook.RULES);
 
-    record Story(Path file, int line, List<String> comment, List<String> situation, String answer) {
+    record ScenarioCase(Path file, int line, List<String> comment, List<String> situation, String answer) {
         String actual() {
             Decision d = Scenario.parse(situation).decide(DECIDER);
             return "→ %s because \"%s\"".formatted(d.action(), d.because());
@@ -38,32 +38,32 @@ class ScenariosTest {
     }
 
     @TestFactory
-    Stream<DynamicTest> everyStoryEndsAsTold() throws IOException {
+    Stream<DynamicTest> everyScenarioYieldsTheExpectedDecision() throws IOException {
         if (Boolean.getBoolean("rewrite")) {
             rewrite();
         }
-        return stories().stream()
+        return cases().stream()
                 .map(story -> DynamicTest.dynamicTest(
                         story.file.getFileName() + ":" + story.line + " " + String.join(" ", story.comment),
                         () -> assertThat(story.actual()).isEqualTo(story.answer)));
     }
 
     @Test
-    void everyRuleIsToldAboutInAtLeastOneStory() throws IOException {
-        TreeSet<String> untold = new TreeSet<>();
-        RuleBook.RULES.forEach(rule -> untold.add(rule.sentence()));
-        for (Story story : stories()) {
-            untold.remove(story.rule());
+    void everyRuleIsCoveredByAScenario() throws IOException {
+        TreeSet<String> uncovered = new TreeSet<>();
+        RuleBook.RULES.forEach(rule -> uncovered.add(rule.sentence()));
+        for (ScenarioCase story : cases()) {
+            uncovered.remove(story.rule());
         }
-        assertThat(untold).isEmpty();
+        assertThat(uncovered).isEmpty();
     }
 
     /**
-     * A start that timed out may still succeed. If the failure were kept, a later crash of this primary would cost it the lead at
-     * once.
+     * A PostgreSQL start that timed out may still succeed, and the agent must then forget the failure. Otherwise a
+     * primary would give up the leader key immediately after a later crash.
      */
     @Test
-    void aStartThatTookLongerThanItWasWaitedForIsForgottenOnceTheServerIsUp() {
+    void aStartTimeoutIsForgottenOnceTheServerIsUp() {
         List<String> cluster = List.of("cluster leader=n2", "member n2 primary", "memory failed=START_REPLICA");
         for (String node : List.of("starting", "replica")) {
             List<String> situation = new ArrayList<>(cluster);
@@ -83,7 +83,7 @@ class ScenariosTest {
     }
 
     @Test
-    void aNodeThatGaveUpTheLeadMayRaceAgainOnceAnotherHasLed() {
+    void aNodeThatSteppedDownIsEligibleAgainOnceAnotherNodeIsLeader() {
         for (String leader : List.of("", " leader=n2")) {
             Decision decision = Scenario.parse(List.of(
                             "cluster" + leader,
@@ -98,9 +98,12 @@ class ScenariosTest {
         }
     }
 
-    /** Patroni deletes the leader key some tenths of a second before its member key says that it is no longer primary. */
+    /**
+     * Patroni deletes the leader key a fraction of a second before it removes the primary role from its member key. A
+     * standby that sees this state must therefore check again after 200 ms instead of a second.
+     */
     @Test
-    void whoHasJustLetGoIsLookedAtAgainAtOnce() {
+    void aLeaderThatJustReleasedTheKeyIsRecheckedQuickly() {
         for (String order : List.of("", " failover=n2/n1")) {
             for (String leaderless : List.of("0.1s", "5s")) {
                 Decision decision = Scenario.parse(List.of(
@@ -119,8 +122,8 @@ class ScenariosTest {
         }
     }
 
-    static List<Story> stories() throws IOException {
-        List<Story> stories = new ArrayList<>();
+    static List<ScenarioCase> cases() throws IOException {
+        List<ScenarioCase> stories = new ArrayList<>();
         for (Path file : files()) {
             List<String> comment = new ArrayList<>();
             List<String> situation = new ArrayList<>();
@@ -130,7 +133,7 @@ class ScenariosTest {
                 if (line.startsWith("#")) {
                     comment.add(line.substring(1).trim());
                 } else if (line.startsWith("→")) {
-                    stories.add(new Story(file, number, List.copyOf(comment), List.copyOf(situation), line));
+                    stories.add(new ScenarioCase(file, number, List.copyOf(comment), List.copyOf(situation), line));
                     comment.clear();
                     situation.clear();
                 } else if (!line.isBlank()) {
@@ -143,7 +146,7 @@ class ScenariosTest {
     }
 
     private static List<Path> files() throws IOException {
-        try (Stream<Path> files = Files.list(FOLDER)) {
+        try (Stream<Path> files = Files.list(DIRECTORY)) {
             return files.filter(f -> f.toString().endsWith(".txt")).sorted().toList();
         }
     }
@@ -151,7 +154,7 @@ class ScenariosTest {
     private static void rewrite() throws IOException {
         for (Path file : files()) {
             StringBuilder text = new StringBuilder();
-            for (Story story : stories()) {
+            for (ScenarioCase story : cases()) {
                 if (story.file.equals(file)) {
                     story.comment.forEach(c -> text.append("# ").append(c).append('\n'));
                     story.situation.forEach(l -> text.append(l).append('\n'));

@@ -21,16 +21,16 @@ class ConversionsTest {
     }
 
     @Test
-    void unitsAreCaseSensitiveAndNeedABase() {
+    void unitsAreCaseSensitiveAndMustMatchTheBaseUnit() {
         assertThat(Conversions.integer("1gb", "kB")).isEmpty();
         assertThat(Conversions.integer("10MB", "")).isEmpty();
         assertThat(Conversions.integer("10s", "kB")).isEmpty();
         assertThat(Conversions.integer("many", "")).isEmpty();
     }
 
-    /** {@code GET /replica?lag=} needs no authentication, so its value must be cheap to refuse. */
+    /** {@code GET /replica?lag=} needs no authentication, so rejecting a huge value must not use much CPU time. */
     @Test
-    void aTextThatIsTooLongForANumberIsRefusedAtOnce() {
+    void anOverlongNumberIsRejectedQuickly() {
         String endless = "1".repeat(3000) + " ".repeat(3000) + "!";
         assertTimeoutPreemptively(Duration.ofSeconds(10), () -> {
             assertThat(Conversions.integer(endless, "B")).isEmpty();
@@ -40,7 +40,7 @@ class ConversionsTest {
     }
 
     @Test
-    void booleansComeInFourWords() {
+    void parsesBooleanSpellings() {
         assertThat(Conversions.bool("YES")).contains(true);
         assertThat(Conversions.bool(0)).contains(false);
         assertThat(Conversions.bool("2")).isEmpty();
@@ -54,13 +54,13 @@ class ConversionsTest {
     }
 
     @Test
-    void positionsReadAndWriteAsPostgresDoes() {
+    void lsnsUsePostgresFormat() {
         assertThat(Lsn.parse("1/5000060")).isEqualTo(new Lsn(0x1_0500_0060L));
         assertThat(new Lsn(83886080)).hasToString("0/5000000");
     }
 
     @Test
-    void theBooleanWinsOverThePriority() {
+    void nofailoverOverridesFailoverPriority() {
         assertThat(new Tags(java.util.Map.of("nofailover", false, "failover_priority", 0)).noFailover())
                 .isFalse();
         assertThat(new Tags(java.util.Map.of("failover_priority", 0)).noFailover())

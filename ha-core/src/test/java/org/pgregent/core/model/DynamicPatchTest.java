@@ -37,7 +37,7 @@ class DynamicPatchTest {
     }
 
     @Test
-    void nullRemovesAtAnyDepthAndOfWhatIsNotThereNothing() {
+    void nullRemovesAKeyAtAnyDepthAndIgnoresMissingKeys() {
         assertThat(patched(map(
                         "pause",
                         null,
@@ -52,7 +52,7 @@ class DynamicPatchTest {
     }
 
     @Test
-    void mappingsAreMergedAndWhatIsMissingIsMade() {
+    void mappingsAreMergedAndMissingOnesCreated() {
         Map<String, Object> after = patched(map(
                 "loop_wait",
                 5,
@@ -67,7 +67,7 @@ class DynamicPatchTest {
     }
 
     @Test
-    void listsAndOtherShapesAreReplacedWhole() {
+    void listsAndValuesOfAnotherTypeAreReplaced() {
         assertThat(patched(
                         map("ignore_slots", List.of(Map.of("type", "logical")), "ttl", map("a", 1), "postgresql", 7)))
                 .containsEntry("ignore_slots", List.of(Map.of("type", "logical")))
@@ -76,23 +76,23 @@ class DynamicPatchTest {
     }
 
     @Test
-    void whatIsOnlyWrittenDifferentlyIsNoChange() {
+    void aNumberGivenAsAStringIsNotAChange() {
         assertThat(patched(map("ttl", "30", "postgresql", map("parameters", map("max_connections", "100")))))
                 .isEqualTo(BEFORE);
         assertThat(patched(map("pause", "true"))).containsEntry("pause", "true");
     }
 
     @Test
-    void whatIsGivenStaysAsItWas() {
+    void doesNotModifyItsInput() {
         Map<String, Object> inner = map("work_mem", "4MB");
         Map<String, Object> before = map("postgresql", map("parameters", inner));
         DynamicPatch.applied(new DynamicConfig(before), map("postgresql", map("parameters", map("work_mem", "8MB"))));
         assertThat(inner).isEqualTo(Map.of("work_mem", "4MB"));
     }
 
-    /** Compares the patch with a simple model: the configuration as a flat map of paths. */
+    /** Compares random patches with a reference implementation that keeps the configuration as a flat map of paths. */
     @Test
-    void agreesWithAFlatTwin() {
+    void agreesWithAReferenceImplementation() {
         Random random = new Random(4);
         for (int i = 0; i < 5_000; i++) {
             Map<String, Object> document = tree(random, 3, false);
@@ -120,7 +120,7 @@ class DynamicPatchTest {
         return path.size() >= start.size() && path.subList(0, start.size()).equals(start);
     }
 
-    /** A mapping without keys counts as absent. */
+    /** Removes the entries whose value is an empty mapping, because these count as absent. */
     private static Map<List<String>, Object> withoutEmpty(Map<List<String>, Object> flat) {
         Map<List<String>, Object> copy = new LinkedHashMap<>(flat);
         copy.values().removeIf(Map.of()::equals);

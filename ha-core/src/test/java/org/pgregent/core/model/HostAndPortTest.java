@@ -17,7 +17,7 @@ class HostAndPortTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"pg_1", "patroni_1.db_net", "db-1.1", "server-", "-x", "n1", "10.0.0.1", "db.example.com"})
-    void anyNameOfAHostIsOne(String host) {
+    void acceptsAnyHostName(String host) {
         assertThat(of("postgres://" + host + ":6432/postgres")).contains(new HostAndPort(host, 6432));
         assertThat(of("postgres://" + host)).contains(new HostAndPort(host, 5432));
         assertThat(of("postgres://u:p%40@" + host + ":/x")).contains(new HostAndPort(host, 5432));
@@ -32,14 +32,14 @@ class HostAndPortTest {
     }
 
     @Test
-    void addressesOfIpv6StandInBrackets() {
+    void ipv6AddressesAreInBrackets() {
         assertThat(of("http://[fe80::1]:8008/patroni")).contains(new HostAndPort("fe80::1", 8008));
         assertThat(of("http://[::1]/")).contains(new HostAndPort("::1", 5432));
         assertThat(new HostAndPort("::1", 8008)).hasToString("[::1]:8008");
     }
 
     @Test
-    void whatNamesNoHostIsNone() {
+    void aUriWithoutAHostYieldsEmpty() {
         assertThat(of("n1:5432")).isEmpty();
         assertThat(of("/patroni")).isEmpty();
         assertThat(of("http://:8008/")).isEmpty();

@@ -31,30 +31,30 @@ class ProgramOptionsTest {
     }
 
     @Test
-    void whatIsForbiddenIsLeftOutAndTheRestKept() {
+    void dropsReservedOptionsAndKeepsTheRest() {
         ProgramOptions options = basebackup(List.of("pgdata=/x", "no-sync", Map.of("host", "h")));
 
         assertThat(options.accepted()).containsExactly("no-sync");
         assertThat(options.refused())
                 .containsExactly(
-                        "postgresql.basebackup has 'pgdata', which is this agent's to set, or would keep it from its work",
-                        "postgresql.basebackup has 'host', which is this agent's to set, or would keep it from its work");
+                        "postgresql.basebackup has 'pgdata', which is reserved for the agent or would interfere with it",
+                        "postgresql.basebackup has 'host', which is reserved for the agent or would interfere with it");
     }
 
     @Test
-    void onlyTheServerMayCompress() {
+    void allowsOnlyServerSideCompression() {
         assertThat(basebackup(Map.of("compress", "server-lz4")).accepted()).containsExactly("compress=server-lz4");
         for (Object refused : List.of(Map.of("compress", 5), List.of("compress"), List.of("compress=gzip"))) {
             assertThat(basebackup(refused).accepted()).isEmpty();
             assertThat(basebackup(refused).refused())
                     .singleElement()
                     .asString()
-                    .startsWith("postgresql.basebackup has 'compress', which can only be done by the server");
+                    .startsWith("postgresql.basebackup has 'compress', which must name a server-side method");
         }
     }
 
     @Test
-    void whatIsNoOptionStopsNobody() {
+    void skipsMalformedOptions() {
         Map<String, Object> nested = new HashMap<>(Map.of("label", List.of(1, 2)));
         List<Object> items = Arrays.asList("", "a\0b", null, nested, List.of("x"), "progress");
 

@@ -19,13 +19,13 @@ class SafeTimesTest {
     }
 
     @Test
-    void theContractsDefaultsAndItsFastestTimersKeepTheInequality() {
+    void allowsPatronisDefaultAndMinimumTimers() {
         assertThat(SafeTimes.of(s(29)).allows(s(10), s(10))).isTrue();
         assertThat(SafeTimes.of(s(19)).allows(s(1), s(3))).isTrue();
     }
 
     @Test
-    void aSleepThatWouldBreakItIsShortened() {
+    void shortensASleepThatIsTooLongForTheLease() {
         SafeTimes times = SafeTimes.of(s(19));
 
         assertThat(times.allows(s(10), s(5))).isFalse();
@@ -35,9 +35,12 @@ class SafeTimesTest {
     }
 
     @Test
-    void nonsenseIsRefused() {
-        assertThatThrownBy(() -> new SafeTimes(s(5), s(1), s(1))).hasMessageContaining("G < B < T");
-        assertThatThrownBy(() -> new SafeTimes(s(5), s(5), s(1))).hasMessageContaining("G < B < T");
-        assertThatThrownBy(() -> new SafeTimes(s(5), s(1), s(0))).hasMessageContaining("G < B < T");
+    void rejectsInconsistentMargins() {
+        assertThatThrownBy(() -> new SafeTimes(s(5), s(1), s(1)))
+                .hasMessageContaining("killMargin < stopMargin < safeTtl");
+        assertThatThrownBy(() -> new SafeTimes(s(5), s(5), s(1)))
+                .hasMessageContaining("killMargin < stopMargin < safeTtl");
+        assertThatThrownBy(() -> new SafeTimes(s(5), s(1), s(0)))
+                .hasMessageContaining("killMargin < stopMargin < safeTtl");
     }
 }

@@ -19,12 +19,12 @@ class ScheduledTimeTest {
                 "2037-01-01 12:00:00.000+0200",
                 "2037-01-01T08:30:00-01:30"
             })
-    void aTimeWithAZoneIsAMoment(String text) {
+    void parsesATimeWithAZone(String text) {
         assertThat(ScheduledTime.parse(text).orElseThrow().instant()).contains(Instant.parse("2037-01-01T10:00:00Z"));
     }
 
     @Test
-    void withoutAZoneNobodyCanTell() {
+    void aMissingZoneIsNotGuessed() {
         assertThat(ScheduledTime.parse("2037-01-01T00:00").orElseThrow().zone()).isEmpty();
     }
 
@@ -32,12 +32,12 @@ class ScheduledTimeTest {
     @ValueSource(
             strings = {"", "nonsense", "tomorrow", "2037-13-01T00:00Z", "2037-01-01", "10:00Z", "2037-01-01T10:00+99:00"
             })
-    void nonsenseIsNoTime(String text) {
+    void rejectsInvalidTimes(String text) {
         assertThat(ScheduledTime.parse(text)).isEmpty();
     }
 
     @Test
-    void isWrittenAsOthersWriteIt() {
+    void isFormattedAsPatroniDoes() {
         assertThat(ScheduledTime.parse("2037-01-01 10:00 UTC").orElseThrow().iso())
                 .isEqualTo("2037-01-01T10:00:00+00:00");
         assertThat(ScheduledTime.parse("2037-01-01T10:00:00.5+02").orElseThrow().iso())

@@ -12,7 +12,7 @@ import java.util.Random;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** Every value in the dynamic configuration may be wrong. The agent must still get safe settings from it. */
+/** Checks that the agent derives safe settings from a dynamic configuration with random invalid values. */
 class SettingsFuzzTest {
 
     private static final List<String> KEYS = List.of(
@@ -51,7 +51,7 @@ class SettingsFuzzTest {
     private final Random random = new Random(20_261_121);
 
     @Test
-    void whateverIsInItTheSettingsAreSafe() {
+    void anyDynamicConfigurationYieldsSafeSettings() {
         for (int i = 0; i < 10_000; i++) {
             DynamicConfig config = new DynamicConfig(map(3));
             Settings s = Settings.from(config, Settings.CONTRACT_SHORTEST_TTL);
@@ -67,7 +67,7 @@ class SettingsFuzzTest {
             assertThat(s.warnings())
                     .as("%s", config)
                     .allSatisfy(line -> assertThat(line).isNotBlank().doesNotContain("\n\tat "));
-            assertThat(Settings.refusal(config)).as("%s", config).isNotEqualTo(java.util.Optional.of(""));
+            assertThat(Settings.rejectionReason(config)).as("%s", config).isNotEqualTo(java.util.Optional.of(""));
             assertThat(s.ignoresSlot(SLOT)).isIn(true, false);
             assertThat(s.permanentSlots().include(SLOT)).isIn(true, false);
             assertThat(s.postgres().fingerprint()).isNotBlank();

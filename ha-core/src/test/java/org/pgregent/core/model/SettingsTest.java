@@ -83,7 +83,7 @@ class SettingsTest {
     }
 
     @Test
-    void timersBelowTheLeastAreRaisedAndTheTtlRuleIsKeptWithAnExplanation() {
+    void adjustsTimersToTheirMinimumAndToTtlWithAWarning() {
         Settings low = from(Map.of("ttl", 5, "loop_wait", 0, "retry_timeout", 1));
         assertThat(low.ttl()).isEqualTo(Duration.ofSeconds(20));
         assertThat(low.loopWait()).isEqualTo(Duration.ofSeconds(1));
@@ -108,7 +108,7 @@ class SettingsTest {
     }
 
     @Test
-    void modesItCannotHonourAreNamed() {
+    void reportsUnsupportedModes() {
         assertThat(from(Map.of("synchronous_mode", "quorum")).unsupported()).isEmpty();
         assertThat(from(Map.of("standby_cluster", Map.of("host", "far"))).unsupported())
                 .containsExactly("standby_cluster");
@@ -120,7 +120,7 @@ class SettingsTest {
     }
 
     @Test
-    void permanentSlotsArePhysicalUnlessTheySayOtherwise() {
+    void permanentSlotsArePhysicalByDefault() {
         Map<String, Object> slots = new TreeMap<>(Map.of(
                 "a", 0,
                 "b", Map.of(),
@@ -136,7 +136,7 @@ class SettingsTest {
         assertThat(s.warnings())
                 .singleElement()
                 .asString()
-                .startsWith("slots.d (logical), slots.e (logical), slots.f (cluster_type standby) in the cluster's");
+                .startsWith("slots.d (logical), slots.e (logical), slots.f (cluster_type standby) in the dynamic");
         assertThat(from(Map.of("slots", Map.of("a", 0), "permanent_slots", Map.of("b", 0)))
                         .permanentSlots()
                         .physical())
@@ -145,7 +145,7 @@ class SettingsTest {
     }
 
     @Test
-    void aMistakeInSlotsIsSaidAndCostsNoSlot() {
+    void anInvalidSlotDefinitionWarnsAndDropsNoSlot() {
         Settings s = from(Map.of("slots", new TreeMap<>(Map.of("Barman", 0, "a", 1, "b", Map.of("plugin", "x")))));
         assertThat(s.warnings())
                 .containsExactly(
@@ -166,7 +166,7 @@ class SettingsTest {
     }
 
     @Test
-    void aSlotIsIgnoredIfAllPropertiesOfAnEntryAreItsOwn() {
+    void aSlotIsIgnoredIfItMatchesAllPropertiesOfAnEntry() {
         PostgresView.Slot physical = slot("a", Optional.empty());
         PostgresView.Slot logical = slot("a", Optional.of(new PostgresView.Logical("app", "pgoutput", false, false)));
         assertIgnored(Map.of(), physical, logical);
@@ -192,7 +192,7 @@ class SettingsTest {
     }
 
     @Test
-    void nonsenseGivesWayToTheDefaultWithAWarning() {
+    void anInvalidValueFallsBackToTheDefaultWithAWarning() {
         Settings s = from(Map.of("ttl", "soon", "member_slots_ttl", "-1", "postgresql", Map.of("parameters", "x")));
         assertThat(s.ttl()).isEqualTo(Duration.ofSeconds(30));
         assertThat(s.memberSlotsTtl()).isEqualTo(Duration.ofMinutes(30));
@@ -200,7 +200,7 @@ class SettingsTest {
     }
 
     @Test
-    void valuesThatNothingHereUsesAreCheckedAllTheSame() {
+    void unusedValuesAreValidatedToo() {
         Settings s = from(Map.of(
                 "primary_race_backoff",
                 "soon",
@@ -220,25 +220,26 @@ class SettingsTest {
         assertThat(s.warnings())
                 .hasSize(6)
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.use_slots is 'maybe'"))
-                .anySatisfy(w -> assertThat(w).startsWith("synchronous_node_count is -1, the least is 0"));
+                .anySatisfy(w -> assertThat(w).startsWith("synchronous_node_count is -1, below the minimum; using 0"));
         assertThat(s.useSlots()).isTrue();
         assertThat(s.unsupported()).isEmpty();
     }
 
     @Test
-    void aDocumentThatCannotBeMeantIsRefusedAsAWhole() {
-        assertThat(Settings.refusal(new DynamicConfig(Map.of("ttl", "30s"))))
+    void aMalformedConfigurationIsRejectedAsAWhole() {
+        assertThat(Settings.rejectionReason(new DynamicConfig(Map.of("ttl", "30s"))))
                 .hasValueSatisfying(reason -> assertThat(reason).contains("ttl is '30s'"));
-        assertThat(Settings.refusal(new DynamicConfig(Map.of("postgresql", Map.of("parameters", List.of())))))
+        assertThat(Settings.rejectionReason(new DynamicConfig(Map.of("postgresql", Map.of("parameters", List.of())))))
                 .isPresent();
-        assertThat(Settings.refusal(new DynamicConfig(Map.of("postgresql", "x"))))
+        assertThat(Settings.rejectionReason(new DynamicConfig(Map.of("postgresql", "x"))))
                 .isPresent();
-        assertThat(Settings.refusal(new DynamicConfig(Map.of("ttl", "30", "loop_wait", 1.2, "anything", "goes"))))
+        assertThat(Settings.rejectionReason(
+                        new DynamicConfig(Map.of("ttl", "30", "loop_wait", 1.2, "anything", "goes"))))
                 .isEmpty();
     }
 
     @Test
-    void thisNodesOwnValuesWin() {
+    void localValuesOverrideDynamicOnes() {
         DynamicConfig dynamic =
                 new DynamicConfig(Map.of("postgresql", Map.of("use_pg_rewind", false, "pg_ctl_timeout", 5, "a", "b")));
         Settings s = Settings.from(
@@ -250,7 +251,7 @@ class SettingsTest {
     }
 
     @Test
-    void programsGetTheirOptionsAndWhatIsWrongWithThemIsSaid() {
+    void parsesProgramOptionsAndWarnsAboutInvalidOnes() {
         Settings s = from(Map.of(
                 "postgresql",
                 Map.of(
@@ -268,24 +269,24 @@ class SettingsTest {
                 .hasSize(3)
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.basebackup has 'pgdata', "))
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.rewind has 'dry-run', "))
-                .anySatisfy(w -> assertThat(w)
-                        .isEqualTo("postgresql.pg_ctl_timeout is 'soon', not a whole number; going on with 60."));
+                .anySatisfy(w ->
+                        assertThat(w).isEqualTo("postgresql.pg_ctl_timeout is 'soon', not a whole number; using 60."));
     }
 
     @Test
-    void numbersBeyondAllSenseDoNotOverflowTheRule() {
+    void hugeTimersDoNotOverflow() {
         Settings s = from(Map.of("retry_timeout", Long.MAX_VALUE / 2 + 1, "member_slots_ttl", "99999999999d"));
         assertThat(s.loopWait().plus(s.retryTimeout().multipliedBy(2))).isLessThanOrEqualTo(s.ttl());
         assertThat(s.memberSlotsTtl()).isEqualTo(Duration.ofMinutes(30));
-        assertThat(s.warnings())
-                .anySatisfy(line -> assertThat(line).startsWith("retry_timeout is 4611686018427387904, the most is"));
+        assertThat(s.warnings()).anySatisfy(line -> assertThat(line)
+                .startsWith("retry_timeout is 4611686018427387904, above the maximum"));
     }
 
     @Test
-    void whatNothingReadsFromTheClustersConfigurationIsNamed() {
+    void warnsAboutUnsupportedKeys() {
         assertThat(from(Map.of("postgresql", Map.of("pg_hba_standby_leader", List.of("a"))))
                         .warnings())
-                .containsExactly("the cluster's configuration has postgresql.pg_hba_standby_leader,"
-                        + " which nothing reads from there yet; it is not used.");
+                .containsExactly("the dynamic configuration sets postgresql.pg_hba_standby_leader,"
+                        + " which this version does not support; it is ignored.");
     }
 }

@@ -21,18 +21,18 @@ class StandbyNamesTest {
                 StandbyNames.PLACEHOLDER,
                 "ANY 1 (" + StandbyNames.PLACEHOLDER + ")"
             })
-    void isWrittenAsItIsRead(String text) {
+    void roundTrips(String text) {
         assertThat(StandbyNames.parse(text)).hasToString(text);
     }
 
     @Test
-    void readsWhatPeopleWrite() {
+    void parsesAlternativeSpellings() {
         assertThat(StandbyNames.parse(" first 2 ( B , \"a\" ) ")).isEqualTo(StandbyNames.parse("2 (a,b)"));
         assertThat(StandbyNames.parse("a, b").count()).isOne();
     }
 
     @Test
-    void withAStarNoVoterIsSureToHaveACommit() {
+    void aWildcardIsNotSafeForTheSyncKey() {
         SyncView key = SyncView.of(Map.of("leader", "n1", "sync_standby", "N2"));
         assertThat(key.isSafeWith(StandbyNames.parse("n2"))).isTrue();
         assertThat(key.isSafeWith(StandbyNames.parse("ANY 2 (n2,*)"))).isFalse();

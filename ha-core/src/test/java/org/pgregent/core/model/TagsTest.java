@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Test;
 class TagsTest {
 
     @Test
-    void priorityZeroStaysZeroWhereNofailoverSaysThatTheNodeMayLead() {
+    void priorityZeroIsKeptIfNofailoverIsFalse() {
         Tags both = new Tags(Map.of("nofailover", false, "failover_priority", 0));
         assertThat(both.noFailover()).isFalse();
         assertThat(both.failoverPriority()).isZero();

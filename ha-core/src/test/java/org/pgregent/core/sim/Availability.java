@@ -2,10 +2,16 @@ package org.pgregent.core.sim;
 
 import org.pgregent.core.decide.Action;
 
-/** Checks what a leader does of its own accord against the first two rules for availability in {@code docs/safety.md}. */
+/**
+ * Checks two availability rules from {@code docs/safety.md}: unless fencing or an operator requires it, a leader does
+ * not stop a PostgreSQL that serves clients, and it releases the leader key only if another node can lead.
+ */
 final class Availability {
 
-    /** A decision may rest on a view of this age, or on an older one if the agent was frozen. */
+    /**
+     * An agent that was not frozen decides on observations that are at most this old (15 s). The checks therefore apply
+     * only to a state that has lasted longer.
+     */
     private static final long VIEW_AGE = 15_000_000_000L;
 
     private Availability() {}
@@ -17,16 +23,16 @@ final class Availability {
         if (node.upNanos() < VIEW_AGE) {
             return;
         }
-        // The agent cannot tell a server that leaves its queries unanswered from one that hangs. A real server runs as
-        // the
-        // agent's user, so it cannot open new sessions if the agent cannot read the data directory.
+        // The agent may stop a server that recently failed to answer its queries, because it cannot distinguish that
+        // from a hang. The same holds if the data directory was unreadable, because a real server cannot open new
+        // sessions then.
         boolean serves = pg.acceptsWrites()
                 && pg.state == PgServer.State.RUNNING
                 && now - Math.max(pg.silentUntil, pg.unreadableUntil) > VIEW_AGE
                 && now - pg.openedAt > VIEW_AGE;
         if (action instanceof Action.StopPostgres && serves) {
             cluster.violated(
-                    Invariant.LEFT_RUNNING, node.name() + " stops a primary that serves clients: " + node.said());
+                    Invariant.LEFT_RUNNING, node.name() + " stops a primary that serves clients: " + node.lastReason());
         }
         boolean couldRestart = !pg.isAlive()
                 && pg.wal != null
@@ -37,14 +43,17 @@ final class Availability {
                 && cluster.nodes().stream().noneMatch(other -> other != node && mayLead(other))) {
             cluster.violated(
                     Invariant.ONLY_FOR_A_SUCCESSOR,
-                    node.name() + " releases the leader key, and no other node can lead: " + node.said());
+                    node.name() + " releases the leader key, and no other node can lead: " + node.lastReason());
         }
     }
 
-    /** A node whose data an operator has just removed may have been a successor when it answered. */
+    /**
+     * Returns whether the node could become the next leader: it has no nofailover tag and does not lag too far. A node
+     * without data counts too, because an operator may have removed its data after the leader queried it.
+     */
     private static boolean mayLead(SimNode node) {
         Branch.Point wal = node.postgres().wal;
         return !node.tags().noFailover()
-                && (wal == null || Losses.optime(node.cluster()).orElse(0L) - wal.lsn() <= Setup.MAXIMUM_LAG);
+                && (wal == null || DataLossCheck.optime(node.cluster()).orElse(0L) - wal.lsn() <= Setup.MAXIMUM_LAG);
     }
 }

@@ -1,10 +1,10 @@
 package org.pgregent.core.sim;
 
 /**
- * One primary's life in the true history of the WAL. Two promotions may choose the same timeline number, so the number alone
- * does not tell branches apart; this object does.
+ * A section of the WAL history that one primary wrote between its start or promotion and its stop. Two promotions may
+ * choose the same timeline number, so the simulator identifies a branch by its id instead.
  *
- * @param start where it left its parent
+ * @param start the LSN at which this branch forked from its parent
  */
 record Branch(int id, long timeline, Branch parent, long start) {
 
@@ -18,7 +18,7 @@ record Branch(int id, long timeline, Branch parent, long start) {
         return id;
     }
 
-    /** Where the timeline with this number began, if it is part of this branch's history. */
+    /** Returns the first branch of the given timeline, if that timeline is part of this branch's history. */
     java.util.Optional<Branch> beginningOf(long number) {
         java.util.Optional<Branch> found = java.util.Optional.empty();
         for (Branch b = this; b != null; b = b.parent) {
@@ -30,10 +30,10 @@ record Branch(int id, long timeline, Branch parent, long start) {
     }
 
     /**
-     * Whether both histories have a timeline of the same number that began at different points. {@code pg_rewind} cannot tell
-     * such timelines apart, so only a new copy of the data helps, and an operator has to order it.
+     * Returns whether both histories contain a timeline with the same number but different start points.
+     * {@code pg_rewind} cannot distinguish such timelines, so an operator has to reinitialize the node.
      */
-    boolean isTwinOf(Branch other) {
+    boolean hasConflictingTimelineWith(Branch other) {
         for (Branch b = this; b != null; b = b.parent) {
             java.util.Optional<Branch> mine = beginningOf(b.timeline);
             java.util.Optional<Branch> theirs = other.beginningOf(b.timeline);
@@ -44,10 +44,10 @@ record Branch(int id, long timeline, Branch parent, long start) {
         return false;
     }
 
-    /** A position on a branch. */
+    /** A WAL position on a branch. */
     record Point(Branch branch, long lsn) {
 
-        /** Up to this position both have the same WAL. */
+        /** Returns the LSN up to which both histories contain the same WAL. */
         long commonWith(Point other) {
             long limit = lsn;
             for (Branch b = branch; b != null; b = b.parent) {
@@ -60,7 +60,10 @@ record Branch(int id, long timeline, Branch parent, long start) {
             return 0;
         }
 
-        /** Up to which position this history is the same as {@code wanted}; zero if it never was on that branch. */
+        /**
+         * Returns the LSN up to which this history follows the branch {@code wanted}, or zero if it does not include
+         * that branch.
+         */
         private long reachedOn(Branch wanted) {
             long limit = lsn;
             for (Branch b = branch; b != null; b = b.parent) {
@@ -72,12 +75,12 @@ record Branch(int id, long timeline, Branch parent, long start) {
             return 0;
         }
 
-        /** Whether the other node has all WAL up to this point. */
+        /** Returns whether the history that ends at {@code other} contains all WAL up to this point. */
         boolean isPrefixOf(Point other) {
             return lsn <= other.reachedOn(branch);
         }
 
-        /** An earlier point of the same history. */
+        /** Returns the point at an earlier LSN of the same history. */
         Point backTo(long earlier) {
             Branch b = branch;
             while (b.parent != null && earlier <= b.start) {

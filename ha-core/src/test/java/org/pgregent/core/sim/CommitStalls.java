@@ -2,10 +2,17 @@ package org.pgregent.core.sim;
 
 import java.util.List;
 
-/** Checks that commits do not go on waiting for a silent standby while enough other standbys could confirm them. */
+/**
+ * Checks that commits do not keep waiting for an unresponsive synchronous standby while enough other standbys could
+ * confirm them.
+ */
 final class CommitStalls {
 
-    /** The 3 s that are promised, and the 2 s for which the leader may be busy with an earlier change of the names. */
+    /**
+     * The longest time for which commits may wait for an unresponsive standby: 3 s, within which the leader must
+     * replace that standby, plus 2 s in which it may still be applying an earlier change of
+     * {@code synchronous_standby_names}.
+     */
     private static final long ALLOWED_NANOS = 5_000_000_000L;
 
     private final SimCluster cluster;
@@ -30,44 +37,57 @@ final class CommitStalls {
                 .filter(node -> pg.connected.getOrDefault(node.name(), 0L) >= awaited && isEligible(pg, node))
                 .map(SimNode::name)
                 .toList();
-        if (ready.size() < Math.max(pg.sync.inFile.count(), cluster.promise().nodeCount()) || !canAct(primary)) {
+        if (ready.size()
+                        < Math.max(
+                                pg.sync.inFile.count(), cluster.syncGuarantee().nodeCount())
+                || !canAct(primary)) {
             since = now;
         } else if (now - since > ALLOWED_NANOS) {
             cluster.violated(
                     Invariant.SILENT_IS_REPLACED,
                     "commits on %s wait for '%s' although %s have them; the leader says: %s"
-                            .formatted(primary.name(), pg.sync.inFile, ready, primary.said()));
+                            .formatted(primary.name(), pg.sync.inFile, ready, primary.lastReason()));
         }
     }
 
-    /** There is no primary, so a new wait begins with the next one. */
+    /**
+     * Restarts the measurement of how long commits have waited for a standby. Called while there is no primary or no
+     * /sync key.
+     */
     void reset() {
         awaited = 0;
     }
 
-    /** The leader distrusts a name for one ttl after a foreign connection has used it. */
+    /**
+     * Returns whether the node may become a synchronous standby. The leader excludes a node for one ttl after a
+     * replication connection of a non-member has used the node's name.
+     */
     private boolean isEligible(PgServer primary, SimNode node) {
         long ttlAgo = cluster.scheduler().now() - cluster.setup().ttl().toNanos();
         return primary.sync.foreignEndedAt.getOrDefault(node.name(), Long.MIN_VALUE) < ttlAgo
                 && !cluster.failsafe().isOutside(node)
                 && node.tags().replicateFrom().isEmpty()
-                && cluster.store()
+                && cluster.dcs()
                         .member(node.name())
                         .filter(member -> member.contains("\"running\"") && !member.contains("\"nosync\":true"))
                         .isPresent();
     }
 
-    /** The leader can read and write the DCS at the usual speed, can write its files, and is not stopping PostgreSQL. */
+    /**
+     * Returns whether the leader is able to replace a standby: it reads and writes the DCS at normal speed, can write
+     * its files, and is not stopping PostgreSQL.
+     */
     private boolean canAct(SimNode primary) {
         return primary.isPrompt()
                 && cluster.liveness().isCalm()
                 && cluster.network()
-                        .openBothWays(primary.index(), cluster.network().store())
-                && cluster.store().holder().map(SimStore.Holder::node).stream().anyMatch(primary.name()::equals)
+                        .openBothWays(primary.index(), cluster.network().dcs())
+                && cluster.dcs().holder().map(SimDcsServer.Holder::node).stream()
+                        .anyMatch(primary.name()::equals)
                 && !primary.postgres().isSilent()
                 && !primary.postgres().isUnreadable()
                 && !primary.postgres().diskFull()
-                && !primary.says("restart")
-                && !primary.says("stopping");
+                && !primary.reports("restart")
+                && !primary.reports("stopping");
     }
 }

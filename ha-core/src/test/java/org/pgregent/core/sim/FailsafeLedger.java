@@ -6,41 +6,56 @@ import java.util.Map;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers;
 
-/** Records, in true time and apart from the agents, which member has accepted which primary in failsafe mode. */
+/**
+ * Records which member has accepted which primary in failsafe mode. By accepting {@code POST /failsafe}, a member
+ * promises not to be promoted for some time. The simulator keeps this record itself, on its own clock, to check the
+ * agents against it.
+ */
 final class FailsafeLedger {
 
     private static final long SECOND = 1_000_000_000L;
 
     private record Pair(String member, String primary) {}
 
-    /** What is on each node's disk. */
-    final Map<String, Map<NodeName, Duration>> notes = new HashMap<>();
+    /**
+     * Each node's simulated file of failsafe acceptances, by node name: the primaries whose {@code POST /failsafe} it
+     * accepted, and for how long it promised each of them not to be promoted.
+     */
+    final Map<String, Map<NodeName, Duration>> savedAcceptances = new HashMap<>();
 
     private final SimCluster cluster;
     private final Map<Pair, Long> boundUntil = new HashMap<>();
 
-    /** The nodes that were outside a key that the store lost, each with the number of leaders until then. */
+    /**
+     * The nodes that the /failsafe key did not list when the DCS lost its data, each with the number of leader changes
+     * up to that moment. Until the next leader change, a primary in failsafe mode may keep running even if these nodes
+     * do not answer its {@code POST /failsafe}.
+     */
     private final Map<SimNode, Integer> outsideALostKey = new HashMap<>();
 
     FailsafeLedger(SimCluster cluster) {
         this.cluster = cluster;
     }
 
-    /** In every third seed with the mode, an operator switches it off and on while the faults last. */
-    void switchTheModeNowAndThen() {
+    /**
+     * Makes an operator toggle {@code failsafe_mode} at random times while faults are injected. Applies to every third
+     * seed that starts in failsafe mode.
+     */
+    void scheduleModeToggles() {
         if (cluster.setup().failsafeMode() && cluster.setup().seed() % 3 == 0) {
             cluster.scheduler().after(cluster.chance().nextLong(60 * SECOND), () -> {
                 if (cluster.faults().isOn()) {
                     cluster.operator().failsafeMode(cluster.chance().nextInt(3) != 0);
                 }
-                switchTheModeNowAndThen();
+                scheduleModeToggles();
             });
         }
     }
 
     void accepted(SimNode member, SimNode primary, Duration time) {
         if (primary.postgres().acceptsWrites()) {
-            // Like a renewal of the lease: a failover may take one ttl from here.
+            // The member has promised not to be promoted for up to one ttl, so restart the timer that limits how long a
+            // failover may take.
             cluster.liveness().disturbed();
         }
         cluster.trace().add(member.name(), "accepts " + primary.name() + " for " + time.toSeconds() + " s");
@@ -48,7 +63,10 @@ final class FailsafeLedger {
                 new Pair(member.name(), primary.name()), cluster.scheduler().now() + time.toNanos(), Math::max);
     }
 
-    /** A node that says that it is no primary frees the member that asked. */
+    /**
+     * Called when a member has queried another node. If that node answers that it is not a primary, the member's
+     * failsafe promise to it (not to be promoted) ends early.
+     */
     void answered(SimNode asker, PeerAnswers.PeerAnswer answer) {
         if (answer.down() || answer.reachable() && !answer.writable()) {
             boundUntil.remove(new Pair(asker.name(), answer.name().value()));
@@ -60,15 +78,18 @@ final class FailsafeLedger {
                 > cluster.scheduler().now();
     }
 
-    /** The store has a failsafe key that does not name this node. */
+    /** Returns whether the /failsafe key exists and does not list the node. */
     boolean isOutside(SimNode node) {
-        return cluster.store()
+        return cluster.dcs()
                 .text(SimCluster.BASE + "/failsafe")
                 .filter(map -> !map.contains('"' + node.name() + '"'))
                 .isPresent();
     }
 
-    /** Every other node is bound to this primary, or may not lead by the key as it is in the store now. */
+    /**
+     * Returns whether failsafe mode allows this primary to run without a lease: every other node has promised it not to
+     * be promoted, or cannot become leader because the /failsafe key does not list that node.
+     */
     boolean allAccepted(SimNode primary) {
         return cluster.setup().failsafeMode()
                 && cluster.nodes().stream()
@@ -89,10 +110,11 @@ final class FailsafeLedger {
     }
 
     /**
-     * A primary without the store cannot know that the key is lost, and goes on by it (docs/failsafe.md). That is excused only until a node
-     * takes the leader key.
+     * Called before the DCS loses its data. Records the nodes that the /failsafe key does not list, because a primary
+     * that cannot reach the DCS still assumes that they cannot become leader (docs/failsafe.md). The simulator
+     * tolerates that assumption until a node acquires the leader key.
      */
-    void beforeTheStoreIsWiped() {
+    void beforeDcsWipe() {
         cluster.nodes().stream()
                 .filter(this::isOutside)
                 .forEach(node -> outsideALostKey.put(node, cluster.ledger().leaderCount()));

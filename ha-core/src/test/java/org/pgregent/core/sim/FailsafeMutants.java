@@ -8,13 +8,13 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
-import org.pgregent.core.agent.AgentTrials;
+import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.rules.RuleBook;
 
-/** Mistakes in failsafe mode. {@link FailsafeTest} shows each in a situation that is made for it. */
+/** Deliberate bugs in failsafe mode. {@link FailsafeTest} exposes each of them in a dedicated scenario. */
 final class FailsafeMutants {
 
     static final Mutant SILENCE = answers(
@@ -43,7 +43,7 @@ final class FailsafeMutants {
             Invariant.ACCEPTANCE_BINDS,
             "a restarted agent has forgotten what it accepted",
             (node, ports) -> {
-                node.cluster().failsafe().notes.remove(node.name());
+                node.cluster().failsafe().savedAcceptances.remove(node.name());
                 return ports;
             });
 
@@ -51,16 +51,16 @@ final class FailsafeMutants {
             "outsider-races",
             Invariant.ONE_PRIMARY,
             "a node that is not in the failsafe key races",
-            (local, ports) -> new RealAgent(AgentTrials.withRules(
+            (local, ports) -> new RealAgent(MutantAgents.withRules(
                     local,
                     ports,
                     RuleBook.RULES.stream()
-                            .filter(rule -> !rule.sentence().contains("is not in the failsafe key"))
+                            .filter(rule -> !rule.sentence().contains("is not in the /failsafe key"))
                             .toList())));
 
     private FailsafeMutants() {}
 
-    /** Those that drawn faults find, too. */
+    /** Returns those deliberate failsafe bugs that random faults expose, without a hand-written scenario. */
     static List<Mutant> all() {
         return List.of(SILENCE, UNBOUND);
     }
@@ -73,9 +73,9 @@ final class FailsafeMutants {
                 mistake,
                 (node, p) -> Wrappers.with(p, new Failsafe() {
                     @Override
-                    public void ask(
+                    public void sendToMembers(
                             FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
-                        p.failsafe().ask(members, call, timeout, accepted -> {
+                        p.failsafe().sendToMembers(members, call, timeout, accepted -> {
                             Map<String, Duration> told = new TreeMap<>();
                             members.apiUrls().keySet().forEach(m -> change.apply(accepted, m)
                                     .ifPresent(time -> told.put(m, time)));
@@ -84,13 +84,13 @@ final class FailsafeMutants {
                     }
 
                     @Override
-                    public Map<NodeName, Duration> noted() {
-                        return p.failsafe().noted();
+                    public Map<NodeName, Duration> loadAccepted() {
+                        return p.failsafe().loadAccepted();
                     }
 
                     @Override
-                    public void note(Map<NodeName, Duration> accepted) throws IOException {
-                        p.failsafe().note(accepted);
+                    public void saveAccepted(Map<NodeName, Duration> accepted) throws IOException {
+                        p.failsafe().saveAccepted(accepted);
                     }
                 }));
     }

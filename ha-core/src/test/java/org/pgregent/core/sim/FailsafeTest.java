@@ -11,7 +11,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.port.Failsafe;
 
-/** Failsafe mode in situations that are made for it. The invariants are checked all the time. */
+/** Tests failsafe mode in hand-written scenarios. The simulator checks its invariants throughout. */
 class FailsafeTest {
 
     private static final long SECOND = 1_000_000_000L;
@@ -35,44 +35,52 @@ class FailsafeTest {
         "30,10,10,15",
         "90,30,30,0"
     })
-    void anOutageCostsNoWrite(int ttl, int loopWait, int retryTimeout, int slack) {
-        play(Setup.quiet(SEED, MODE, ttl, loopWait, retryTimeout, slack), Mutant.NONE, () -> {
-            // From here on the end of any PostgreSQL breaks an invariant.
+    void thePrimaryKeepsRunningDuringADcsOutage(int ttl, int loopWait, int retryTimeout, int slack) {
+        runScenario(Setup.quiet(SEED, MODE, ttl, loopWait, retryTimeout, slack), Mutant.NONE, () -> {
+            // Declare the cluster stable: from here on, the simulator fails the test if any postmaster exits.
             cluster.ledger().settled();
             int outage = Math.max(40, 2 * ttl);
             for (int i = 0; i < 6; i++) {
                 if (i % 3 == 0) {
-                    cut(leader, cluster.network().store(), outage);
+                    cut(leader, cluster.network().dcs(), outage);
                 } else {
-                    cluster.store().beginOutage(in(outage), i % 3 == 1);
+                    cluster.dcs().beginOutage(in(outage), i % 3 == 1);
                 }
                 run(outage + loopWait + retryTimeout + 3.37);
                 assertThat(cluster.primary()).contains(leader);
-                assertThat(cluster.missing()).isEmpty();
+                assertThat(cluster.healthProblem()).isEmpty();
             }
         });
     }
 
-    /** Every other renewal is too late, so a failsafe round comes between any two HA cycles that reach the DCS. */
+    /**
+     * The DCS is so slow that every second lease renewal is too late, and the primary repeatedly falls back to sending
+     * {@code POST /failsafe} to the members. It must still find time to replace a failed synchronous standby in the
+     * /sync key.
+     */
     @Test
     void aSlowDcsLeavesTimeToReplaceASynchronousStandby() {
-        play(Setup.quiet(SEED, "on,no-strict,failsafe", 5, 1, 1, 1), Mutant.NONE, () -> {
-            cluster.faults().slowStore(340_000_000, in(300));
+        runScenario(Setup.quiet(SEED, "on,no-strict,failsafe", 5, 1, 1, 1), Mutant.NONE, () -> {
+            cluster.faults().slowDcs(340_000_000, in(300));
             run(20);
-            String before = cluster.store().text(SimCluster.BASE + "/sync").orElseThrow();
-            SimNode voter = replicas.stream().filter(node -> before.contains(node.name())).findFirst().orElseThrow();
+            String before = cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow();
+            SimNode voter = replicas.stream()
+                    .filter(node -> before.contains(node.name()))
+                    .findFirst()
+                    .orElseThrow();
 
             voter.postgres().diskFullUntil = in(300);
             run(120);
 
             assertThat(cluster.primary()).contains(leader);
-            assertThat(cluster.store().text(SimCluster.BASE + "/sync").orElseThrow()).doesNotContain(voter.name());
+            assertThat(cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow())
+                    .doesNotContain(voter.name());
         });
     }
 
     @Test
-    void thePrimaryStopsWithinTheLastAcceptanceWhenAMemberIsAway() {
-        needs(FailsafeMutants.SILENCE, () -> {
+    void thePrimaryStopsBeforeTheAcceptanceOfACrashedMemberExpires() {
+        assertDetects(FailsafeMutants.SILENCE, () -> {
             leadWithoutTheKey();
             replicas.get(0).crashMachine();
             run(26);
@@ -82,9 +90,28 @@ class FailsafeTest {
         });
     }
 
+    /**
+     * During a DCS outage, one member answers {@code POST /failsafe} late, and the primary's guard process dies before
+     * the agent has evaluated that answer. The restarted guard must not kill the primary, because all members have
+     * accepted it.
+     */
+    @Test
+    void aRestartedGuardDoesNotStopAnAcceptedPrimary() {
+        runScenario(Setup.quiet(SEED, MODE, 25, 2, 5, 10), Mutant.NONE, () -> {
+            leadWithoutTheKey();
+            for (int i = 0; i < 30; i++) {
+                replicas.get(0).process().orElseThrow().freezeUntil(in(4));
+                run(4.5);
+                leader.guard().end();
+                run(20 + i * 0.37);
+                assertThat(cluster.primary()).contains(leader);
+            }
+        });
+    }
+
     @Test
     void theMembersWaitForTheGuardOfAFrozenAgent() {
-        needs(FailsafeMutants.UNBOUND, () -> {
+        assertDetects(FailsafeMutants.UNBOUND, () -> {
             leadWithoutTheKey();
             leader.process().orElseThrow().freezeUntil(in(100));
             anotherLeadsAfter(38);
@@ -92,12 +119,13 @@ class FailsafeTest {
     }
 
     @Test
-    void anAcceptanceOutlivesTheAgent() {
-        needs(FailsafeMutants.FORGETS, () -> {
+    void anAcceptanceSurvivesAnAgentRestart() {
+        assertDetects(FailsafeMutants.FORGETS, () -> {
             leadWithoutTheKey();
             leader.crashAgent();
             replicas.forEach(SimNode::crashAgent);
-            // Otherwise a new agent waits for the node that its PostgreSQL followed, bound or not.
+            // Make the standbys forget their upstream. A restarted agent waits for its former upstream anyway, which
+            // would hide whether it remembers its failsafe promise not to be promoted.
             replicas.forEach(replica -> replica.postgres().upstream = Optional.empty());
             run(1);
             replicas.forEach(SimNode::startAgent);
@@ -106,8 +134,8 @@ class FailsafeTest {
     }
 
     @Test
-    void theShortestTtlCounts() {
-        needs(FailsafeMutants.OWN_TTL, () -> {
+    void thePrimaryUsesTheShortestAcceptedTtl() {
+        assertDetects(FailsafeMutants.OWN_TTL, () -> {
             leadWithoutTheKey();
             cluster.operator().changeTtl(20);
             run(30);
@@ -117,8 +145,8 @@ class FailsafeTest {
     }
 
     @Test
-    void aNodeOutsideTheKeyDoesNotLeadEvenIfTheModeIsSwitchedOff() {
-        needs(FailsafeMutants.OUTSIDER, () -> {
+    void aNodeNotInTheFailsafeKeyIsNotPromotedEvenIfFailsafeModeIsDisabled() {
+        assertDetects(FailsafeMutants.OUTSIDER, () -> {
             replicas.forEach(SimNode::crashMachine);
             run(40);
             leadWithoutTheKey();
@@ -129,14 +157,14 @@ class FailsafeTest {
             assertThat(cluster.primary()).contains(leader);
             cluster.network().heal();
             run(20);
-            assertThat(cluster.store().text(SimCluster.BASE + "/failsafe")).isEmpty();
+            assertThat(cluster.dcs().text(SimCluster.BASE + "/failsafe")).isEmpty();
         });
     }
 
     @Test
-    void aMemberOfSyncStaysInTheKey() {
+    void aSynchronousStandbyStaysInTheFailsafeKey() {
         Setup strict = Setup.quiet(SEED, "on,strict,failsafe", 30, 2, 5, 0);
-        play(strict, Mutant.NONE, () -> {
+        runScenario(strict, Mutant.NONE, () -> {
             for (SimNode replica : replicas) {
                 replica.crashMachine();
                 run(40);
@@ -146,43 +174,49 @@ class FailsafeTest {
     }
 
     @Test
-    void aSwitchoverAfterAnOutageDoesNotWaitForTheAcceptancesToEnd() {
-        play(USUAL, Mutant.NONE, () -> {
+    void aSwitchoverAfterAnOutageDoesNotWaitForTheAcceptancesToExpire() {
+        runScenario(USUAL, Mutant.NONE, () -> {
             leadWithoutTheKey();
             cluster.network().heal();
             run(6);
-            cluster.store().operatorWrites(SimCluster.BASE + "/failover", "{\"leader\":\"" + leader.name() + "\"}");
+            cluster.dcs().operatorWrites(SimCluster.BASE + "/failover", "{\"leader\":\"" + leader.name() + "\"}");
             anotherLeadsAfter(10);
         });
     }
 
-    /** Once the promotion is decided, the member refuses, although its PostgreSQL is still a replica. */
+    /**
+     * A member refuses failsafe requests as soon as it has decided to promote, although its PostgreSQL is still a
+     * standby.
+     */
     @Test
-    void aMemberThatIsBeingPromotedRefuses() {
-        play(USUAL, Mutant.NONE, () -> {
+    void aMemberThatIsBeingPromotedRefusesFailsafeRequests() {
+        runScenario(USUAL, Mutant.NONE, () -> {
             SimNode next = replicas.get(0);
             replicas.get(1).crashMachine();
             leader.crashMachine();
-            for (int i = 0; i < 60_000 && !next.says("promoted self"); i++) {
+            for (int i = 0; i < 60_000 && !next.reports("promoted self"); i++) {
                 run(0.001);
             }
-            assertThat(next.said()).contains("promoted self");
+            assertThat(next.lastReason()).contains("promoted self");
             assertThat(next.postgres().acceptsWrites()).isFalse();
             assertThat(next.agent().orElseThrow().accept(new Failsafe.Call(leader.localName(), "", "", Map.of())))
                     .isEmpty();
         });
     }
 
-    /** With a ttl of 4 s, a slow write of the member key and a full sleep after it left no time for a round. */
+    /**
+     * Regression test: a slow HA cycle must shorten the sleep after it. With a ttl of 4 s, a slow write of the member
+     * key followed by a full sleep left no time to send {@code POST /failsafe} before the lease expired.
+     */
     @Test
-    void aSlowPassShortensTheSleepAfterIt() {
+    void aSlowHaCycleShortensTheFollowingSleep() {
         assertThat(SimulationTest.of(2_000_461).mode(MODE).run().violation()).isEmpty();
     }
 
     private void leadWithoutTheKey() {
-        cut(leader, cluster.network().store(), 1000);
+        cut(leader, cluster.network().dcs(), 1000);
         run(45);
-        assertThat(cluster.store().holder().map(SimStore.Holder::node)).isEmpty();
+        assertThat(cluster.dcs().holder().map(SimDcsServer.Holder::node)).isEmpty();
         assertThat(cluster.primary()).contains(leader);
     }
 
@@ -191,23 +225,26 @@ class FailsafeTest {
         assertThat(cluster.primary()).get().isIn(replicas);
     }
 
-    /** The story ends well, and breaks the mutant's invariant with the mutant. */
-    private void needs(Mutant mutant, Runnable story) {
-        play(USUAL, Mutant.NONE, story);
-        assertThatThrownBy(() -> play(USUAL, mutant, story))
+    /**
+     * Runs the scenario twice. It must pass with the real agent, and it must violate the expected invariant with
+     * {@code mutant}, an agent with a deliberate bug.
+     */
+    private void assertDetects(Mutant mutant, Runnable scenario) {
+        runScenario(USUAL, Mutant.NONE, scenario);
+        assertThatThrownBy(() -> runScenario(USUAL, mutant, scenario))
                 .isInstanceOfSatisfying(Violation.class, broken -> assertThat(broken.invariant())
                         .isEqualTo(mutant.invariant()));
     }
 
-    private void play(Setup setup, Mutant mutant, Runnable story) {
+    private void runScenario(Setup setup, Mutant mutant, Runnable scenario) {
         cluster = new SimCluster(setup, mutant.agents()::apply, mutant, true);
         try {
             cluster.begin();
             run(40 + 3.0 * setup.loopWait().toSeconds());
-            assertThat(cluster.missing()).isEmpty();
+            assertThat(cluster.healthProblem()).isEmpty();
             leader = cluster.primary().orElseThrow();
             replicas = cluster.nodes().stream().filter(node -> node != leader).toList();
-            story.run();
+            scenario.run();
         } finally {
             cluster.scheduler().close();
         }

@@ -1,12 +1,17 @@
 package org.pgregent.core.sim;
 
-/** The kinds of faults. */
+/** The kinds of faults that the simulator can inject. */
 enum Fault {
     AGENT_CRASH,
-    /** The agent crashes during a port call, most often during the calls that matter most. */
+    /**
+     * The agent crashes during a call to the DCS, PostgreSQL or the guard, most often during a safety-critical call.
+     */
     CRASH_BETWEEN_CALLS,
     POSTGRES_CRASH,
-    /** PostgreSQL serves its clients and standbys but not the agent: no free connection, or a wrong password. */
+    /**
+     * PostgreSQL serves its clients and standbys but not the agent, because no connection is free or the password is
+     * wrong.
+     */
     POSTGRES_SILENT,
     NODE_CRASH,
     AGENT_FREEZE,
@@ -26,40 +31,56 @@ enum Fault {
     GUARD_KILLED,
     PAUSE,
     CLEAN_RESTART,
-    /** An operator orders or cancels a switchover or failover, sensible or not. */
+    /** An operator requests or cancels a switchover or failover. The request may be invalid. */
     HAND_OVER,
-    /** An operator restarts PostgreSQL on single nodes, or reinitialises them. */
+    /** An operator restarts PostgreSQL on individual nodes or reinitializes them. */
     OPERATIONS,
     /** An operator changes {@code ttl}. The leader moves its key to a new lease. */
     TTL_CHANGED,
-    /** The store loses all keys and leases. */
+    /** The DCS loses all keys and leases. */
     STORE_WIPED,
-    /** An operator sets a mode that this version refuses, and removes it later. */
+    /**
+     * An operator configures a feature that this version does not support (a permanent logical slot) and removes it
+     * later.
+     */
     LATER_MODE,
-    /** An operator replaces a standby's data folder with that of another cluster. */
+    /** An operator replaces a standby's data directory with that of another cluster. */
     FOREIGN_FOLDER,
-    /** The agent cannot read the data folder for a while, for example because its permissions changed. PostgreSQL goes on. */
+    /**
+     * The agent cannot read the data directory for a while, for example because its permissions changed. PostgreSQL
+     * keeps running.
+     */
     FOLDER_UNREADABLE,
     /** An operator deletes the leader key, most often after the leader's agent died. */
     LEADER_KEY_DELETED,
     /** {@code pre_promote} or {@code before_stop} fails, is slow, or hangs. */
     SCRIPTS,
     /**
-     * A transaction on the primary has more than 64 subtransactions. A standby that starts within its WAL accepts no connections
-     * until it has received the end of that transaction. Often the power fails meanwhile.
+     * A transaction on the primary has more than 64 subtransactions. A standby that starts in the middle of that
+     * transaction accepts no connections until it has replayed the transaction's end. The simulator often adds a power
+     * failure during the transaction.
      */
     SUBTRANSACTIONS,
     /** PostgreSQL crashes, and its recovery takes minutes. */
     LONG_RECOVERY,
     /** All machines lose power. The primary's comes back last, sometimes minutes after the others. */
     POWER_FAILURE,
-    /** The agent exits whenever it begins a task, even one that stops PostgreSQL, and is restarted. The guard has to cover that. */
+    /**
+     * The agent cannot create threads: it exits whenever it starts a task, even the task that stops PostgreSQL, and is
+     * restarted. The guard must then stop PostgreSQL in time.
+     */
     NO_THREADS,
-    /** Agent, PostgreSQL and guard are frozen for less than half of the guard's kill margin. */
+    /**
+     * The agent, PostgreSQL and the guard are frozen briefly: for less than half of the kill margin, which is the time
+     * between the guard's first signal and the lease expiry.
+     */
     MACHINE_STALL,
     /** For minutes, the DCS answers every request late, but a renewal takes less than {@code retry_timeout}. */
     SLOW_STORE,
-    /** Agent, PostgreSQL and guard are frozen for long. No software on that machine can help, so no guarantee covers it. */
+    /**
+     * The agent, PostgreSQL and the guard are frozen for a long time. No software on that machine can react, so the
+     * safety guarantees exclude this fault.
+     */
     MACHINE_FREEZE;
 
     static java.util.Set<Fault> covered() {

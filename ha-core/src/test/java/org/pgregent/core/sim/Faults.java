@@ -7,7 +7,7 @@ import java.util.Optional;
 import java.util.SplittableRandom;
 import org.pgregent.core.model.SafeTimes;
 
-/** Draws faults from the seed. It injects only those that the design claims to survive. */
+/** Injects random faults, determined by the seed. It injects only faults that the design claims to tolerate. */
 final class Faults {
 
     private static final long SECOND = 1_000_000_000L;
@@ -18,23 +18,23 @@ final class Faults {
     private boolean suspended;
     private long lateUntil;
     private long lastNetworkChange;
-    private final Mistakes mistakes;
-    private final Strikes strikes;
+    private final OperatorMistakes mistakes;
+    private final CallFaults callFaults;
 
     Faults(SimCluster cluster, SplittableRandom chance) {
         this.cluster = cluster;
         this.chance = chance;
-        this.mistakes = new Mistakes(cluster, chance);
-        this.strikes = new Strikes(cluster, this, chance);
+        this.mistakes = new OperatorMistakes(cluster, chance);
+        this.callFaults = new CallFaults(cluster, this, chance);
         this.kinds = new ArrayList<>(cluster.setup().faults());
     }
 
     void begin() {
         active = true;
-        plan();
+        scheduleNext();
     }
 
-    /** Injects no new faults. Those that are under way go on. */
+    /** Stops injecting new faults. Faults that are in progress continue. */
     void suspend() {
         suspended = true;
     }
@@ -51,16 +51,19 @@ final class Faults {
         return mistakes.wipedSince(cluster.setup().ttl().toNanos());
     }
 
-    Mistakes mistakes() {
+    OperatorMistakes mistakes() {
         return mistakes;
     }
 
-    Strikes strikes() {
-        return strikes;
+    CallFaults callFaults() {
+        return callFaults;
     }
 
-    /** The leader key was lost with the store's data, or an operator deleted it, and no node has taken it since. */
-    boolean leaderForgottenLately() {
+    /**
+     * Returns whether the DCS lost its data within the last ttl, or an operator deleted the leader key and no node has
+     * acquired it since.
+     */
+    boolean leaderKeyLostRecently() {
         return wipedLately() || mistakes.keyIsFree();
     }
 
@@ -68,46 +71,53 @@ final class Faults {
         return active && !suspended;
     }
 
-    private void plan() {
+    private void scheduleNext() {
         double gap =
                 -Math.log(1 - chance.nextDouble()) * cluster.setup().meanGap().toNanos();
         cluster.scheduler().after(SECOND / 10 + (long) gap, () -> {
             if (active) {
                 if (!suspended && !kinds.isEmpty()) {
-                    happen(kinds.get(chance.nextInt(kinds.size())));
-                    reaction();
-                    restarts();
+                    inject(kinds.get(chance.nextInt(kinds.size())));
+                    maybeRequestFailover();
+                    maybeRequestNodeOperation();
                 }
-                plan();
+                scheduleNext();
             }
         });
     }
 
-    /** Operators restart nodes at any time, during a fault too. */
-    private void restarts() {
+    /**
+     * Sometimes schedules a restart or reinit request shortly after a fault, because operators send those during faults
+     * too.
+     */
+    private void maybeRequestNodeOperation() {
         if (kinds.contains(Fault.OPERATIONS) && chance.nextInt(3) == 0) {
             cluster.scheduler().after(chance.nextLong(5 * SECOND), () -> {
                 if (isOn()) {
-                    cluster.operations()
-                            .give(cluster.primary().orElse(cluster.nodes().get(0)), chance);
+                    cluster.nodeRequests()
+                            .submitRandom(
+                                    cluster.primary().orElse(cluster.nodes().get(0)), chance);
                 }
             });
         }
     }
 
-    /** Operators react to a fault by ordering another leader, more often in pause, when there is no automatic failover. */
-    private void reaction() {
-        boolean paused = cluster.operator().saysPaused();
+    /**
+     * Sometimes makes an operator request a switchover or failover after a fault. This is more likely in maintenance
+     * mode, which disables automatic failover.
+     */
+    private void maybeRequestFailover() {
+        boolean paused = cluster.operator().isPauseSet();
         if (kinds.contains(Fault.HAND_OVER) && chance.nextInt(3) <= (paused ? 1 : 0)) {
             cluster.scheduler().after(chance.nextLong(5 * SECOND), () -> {
                 if (isOn()) {
-                    cluster.orders().give(chance);
+                    cluster.failoverRequests().submitRandom(chance);
                 }
             });
         }
     }
 
-    /** How long a fault lasts: mostly seconds, sometimes more than two leases. */
+    /** Returns a random fault duration in nanoseconds: often a few seconds, sometimes more than twice the ttl. */
     long duration() {
         long ttl = cluster.setup().ttl().toNanos();
         return switch (chance.nextInt(4)) {
@@ -117,17 +127,18 @@ final class Faults {
         };
     }
 
-    private void happen(Fault fault) {
+    private void inject(Fault fault) {
         SimNode node = cluster.nodes().get(chance.nextInt(cluster.nodes().size()));
         SimNode primary = cluster.primary().orElse(node);
-        // In pause most depends on the leader, so it is hit more often.
-        boolean primaryToo = chance.nextInt(4) < (cluster.operator().saysPaused() ? 3 : 2);
+        // In maintenance mode faults of the primary matter most, so choose the primary more often.
+        boolean primaryToo = chance.nextInt(4) < (cluster.operator().isPauseSet() ? 3 : 2);
         SimNode victim = primaryToo ? primary : node;
         long until = cluster.scheduler().now() + duration();
         cluster.liveness().disturbedUntil(until);
         switch (fault) {
             case AGENT_CRASH -> promoting().ifPresentOrElse(this::crashBriefly, () -> crash(victim));
-            case NO_THREADS -> say(victim, "the agent can start no thread", () -> victim.noThreadsUntil = until);
+            case NO_THREADS ->
+                traceAndRun(victim, "the agent can start no thread", () -> victim.noThreadsUntil = until);
             case POSTGRES_CRASH -> crashPostgres(victim);
             case POSTGRES_SILENT -> failQueries(victim, until);
             case SUBTRANSACTIONS -> subtransactions(node);
@@ -138,54 +149,55 @@ final class Faults {
             case POWER_FAILURE -> powerFailure();
             case MACHINE_STALL -> stall(victim);
             case NODE_CRASH -> {
-                strikes.withThePrimary(victim);
+                callFaults.maybeCrashBestStandbyToo(victim);
                 crashMachine(victim, until);
             }
             case AGENT_FREEZE -> freeze(victim, until, "");
-            case CUT_FROM_STORE -> cut(victim.index(), cluster.network().store(), victim.name(), "the store", until);
+            case CUT_FROM_STORE -> cut(victim.index(), cluster.network().dcs(), victim.name(), "the store", until);
             case CUT_BETWEEN_NODES -> cutNodes(victim, until);
             case SLOW_NETWORK -> slowNetwork(until);
             case SLOW_STORE ->
-                slowStore(
-                        cluster.setup().slowestStore().toNanos() * (4 + chance.nextInt(7)) / 10,
+                slowDcs(
+                        cluster.setup().maxDcsRoundTrip().toNanos() * (4 + chance.nextInt(7)) / 10,
                         cluster.scheduler().now() + (60 + chance.nextInt(240)) * SECOND);
             case STORE_OUTAGE -> outage(until);
             case STORE_ELECTION -> election();
             case LATE_WRITES -> lateWrites(until);
-            case SLOW_STOP -> say(victim, "stops of PostgreSQL are slow", () -> victim.postgres().slowUntil = until);
+            case SLOW_STOP ->
+                traceAndRun(victim, "stops of PostgreSQL are slow", () -> victim.postgres().slowUntil = until);
             case SLOW_PROMOTE -> cluster.nodes().forEach(n -> n.postgres().slowPromoteUntil = until);
             case MORE_CONNECTIONS ->
                 cluster.nodes().stream().filter(n -> n != primary).forEach(n -> n.postgres()
                         .getsTooFewConnections(chance));
             case CLOCK_JUMP -> jump(victim);
-            case DISK_FULL -> say(victim, "the disk is full", () -> victim.postgres().diskFullUntil = until);
+            case DISK_FULL -> traceAndRun(victim, "the disk is full", () -> victim.postgres().diskFullUntil = until);
             case GUARD_KILLED -> killGuard(victim);
             case PAUSE -> pause();
             case CLEAN_RESTART -> victim.shutDownAgent();
-            case HAND_OVER -> cluster.orders().give(chance);
-            case OPERATIONS -> cluster.operations().give(victim, chance);
-            case STORE_WIPED -> mistakes.wipeTheStore();
+            case HAND_OVER -> cluster.failoverRequests().submitRandom(chance);
+            case OPERATIONS -> cluster.nodeRequests().submitRandom(victim, chance);
+            case STORE_WIPED -> mistakes.wipeDcs();
             case LATER_MODE -> {
-                mistakes.askForLaterMode(until);
-                // A leader from before the change goes on as primary. Its restarted agent does not remember that it
-                // led.
+                mistakes.enableUnsupportedFeature(until);
+                // A primary elected before the unsupported feature was configured keeps running. Crash its agent, to
+                // test this case with a new agent that does not remember having been the leader.
                 crashBriefly(primary);
             }
-            case FOREIGN_FOLDER -> mistakes.changeFolder(node);
+            case FOREIGN_FOLDER -> mistakes.replaceDataDirectory(node);
             case FOLDER_UNREADABLE ->
-                say(victim, "the data folder cannot be read", () -> victim.postgres().unreadableUntil = until);
+                traceAndRun(victim, "the data folder cannot be read", () -> victim.postgres().unreadableUntil = until);
             case TTL_CHANGED -> changeTtl(primary);
             case LEADER_KEY_DELETED -> deleteLeaderKey(primary);
-            case MACHINE_FREEZE -> say(victim, "the machine stands still", () -> victim.freezeMachine(until));
+            case MACHINE_FREEZE -> traceAndRun(victim, "the machine stands still", () -> victim.freezeMachine(until));
             case CRASH_BETWEEN_CALLS, FREEZE_BETWEEN_CALLS, SCRIPTS -> {
-                /* Strikes injects these during port calls */
+                /* Nothing to do here: CallFaults and SimScripts inject these faults during the agent's calls. */
             }
         }
     }
 
-    private void say(SimNode node, String what, Runnable deed) {
+    private void traceAndRun(SimNode node, String what, Runnable fault) {
         cluster.trace().add(node.name(), "FAULT " + what);
-        deed.run();
+        fault.run();
     }
 
     void crash(SimNode node) {
@@ -199,7 +211,10 @@ final class Faults {
         node.restartLater(Duration.ofNanos(nanos));
     }
 
-    /** The node that is being promoted. If its agent dies now, the next agent must find out about the promotion. */
+    /**
+     * Returns the node that is being promoted, if any. It is the preferred target of an agent crash, to test that the
+     * restarted agent detects the pending promotion.
+     */
     private Optional<SimNode> promoting() {
         return cluster.nodes().stream()
                 .filter(n -> n.postgres().promoting && n.process().isPresent())
@@ -207,21 +222,25 @@ final class Faults {
     }
 
     /**
-     * Restarts the agent before the guard's deadline. In half of the cases the new agent cannot reach the store, so it does not
-     * learn there that its node was the leader.
+     * Crashes the agent and restarts it before the guard process would kill PostgreSQL. In half of the cases the new
+     * agent cannot reach the DCS, and so cannot learn from the leader key that its node was the leader.
      */
     private void crashBriefly(SimNode node) {
         crashBriefly(node, 0);
     }
 
-    /** @param away how long the new agent cannot reach the store; zero: left to chance */
-    void crashBriefly(SimNode node, long away) {
+    /**
+     * Crashes the agent and restarts it within 3 s.
+     *
+     * @param dcsCutNanos the time in nanoseconds for which the new agent cannot reach the DCS, or zero for a random choice
+     */
+    void crashBriefly(SimNode node, long dcsCutNanos) {
         if (node.guard().isSound()) {
             long down = chance.nextLong(3 * SECOND);
             restartAfter(node, down);
-            if (away > 0 || chance.nextBoolean()) {
-                long until = cluster.scheduler().now() + (away > 0 ? away : duration());
-                cut(node.index(), cluster.network().store(), node.name(), "the store", until);
+            if (dcsCutNanos > 0 || chance.nextBoolean()) {
+                long until = cluster.scheduler().now() + (dcsCutNanos > 0 ? dcsCutNanos : duration());
+                cut(node.index(), cluster.network().dcs(), node.name(), "the store", until);
             }
         }
     }
@@ -229,10 +248,11 @@ final class Faults {
     private void failQueries(SimNode node, long until) {
         PgServer pg = node.postgres();
         switch (chance.nextInt(5)) {
-            case 0, 1 -> say(node, "PostgreSQL does not answer the agent", () -> pg.silentUntil = until);
-            case 2 -> say(node, "checkpoints fail", () -> pg.checkpointsFailUntil = until);
+            case 0, 1 -> traceAndRun(node, "PostgreSQL does not answer the agent", () -> pg.silentUntil = until);
+            case 2 -> traceAndRun(node, "checkpoints fail", () -> pg.checkpointsFailUntil = until);
             default -> {
-                // A wrong password often lasts for longer than primary_start_timeout.
+                // Extend half of the authentication failures by 120 s, so that they outlast primary_start_timeout, as a
+                // wrong password often does.
                 pg.rejectsUntil = Math.max(pg.rejectsUntil, until + (chance.nextBoolean() ? 120 * SECOND : 0));
                 pg.admitsReplication = chance.nextBoolean();
                 cluster.liveness().disturbedUntil(pg.rejectsUntil);
@@ -247,7 +267,7 @@ final class Faults {
 
     private void crashPostgres(SimNode node) {
         if (node.postgres().isAlive()) {
-            say(node, "PostgreSQL crashes", () -> node.postgres().kill("crashed"));
+            traceAndRun(node, "PostgreSQL crashes", () -> node.postgres().kill("crashed"));
         }
     }
 
@@ -255,7 +275,7 @@ final class Faults {
         cluster.primary()
                 .filter(primary -> !primary.postgres().sync.clientsHeld)
                 .ifPresent(primary -> {
-                    say(primary, "a transaction has many subtransactions", () -> primary.postgres()
+                    traceAndRun(primary, "a transaction has many subtransactions", () -> primary.postgres()
                             .overflowsFor(duration() + 10 * SECOND));
                     cluster.scheduler().after(SECOND + chance.nextLong(5 * SECOND), () -> {
                         if (isOn() && chance.nextBoolean()) {
@@ -297,15 +317,16 @@ final class Faults {
     }
 
     /**
-     * Freezes the machine for at most half of the kill margin, so that the guard can still end PostgreSQL by the deadline. If
-     * PostgreSQL ignores the guard's first signal, the guard needs that time itself, so no freeze is added then.
+     * Freezes the whole machine briefly, so that the guard process can still kill PostgreSQL before the lease expires.
+     * The limit is half of the time between the guard's first signal (SIGQUIT) and the lease expiry. Does nothing while
+     * PostgreSQL is set to ignore SIGQUIT, because the guard then has no time to spare.
      */
     void stall(SimNode node) {
         Duration lease = cluster.setup().ttl().minus(cluster.setup().slack());
         long most = SafeTimes.of(lease).killMargin().toNanos() / 2;
         if (!node.isFrozen() && node.postgres().slowUntil < cluster.scheduler().now()) {
             long stall = 1 + chance.nextLong(most);
-            say(
+            traceAndRun(
                     node,
                     "the machine stands still for " + stall / 1_000_000 + " ms",
                     () -> node.freezeMachine(cluster.scheduler().now() + stall));
@@ -343,22 +364,22 @@ final class Faults {
             }
         }
         if (all && chance.nextBoolean()) {
-            cut(victim.index(), cluster.network().store(), victim.name(), "the store", until);
+            cut(victim.index(), cluster.network().dcs(), victim.name(), "the store", until);
         }
     }
 
     private void slowNetwork(long until) {
         cluster.trace().add("net", "FAULT slow");
         cluster.network().slow(until);
-        // A third of the messages take up to three seconds, so a request to the DCS takes one second on average.
-        cluster.liveness().storeIsSlow(SECOND, until);
+        // A third of the messages take up to 3 s, so a DCS request takes 1 s on average.
+        cluster.liveness().dcsIsSlow(SECOND, until);
         networkChanges(until + 3 * SECOND);
     }
 
-    void slowStore(long roundTrip, long until) {
+    void slowDcs(long roundTrip, long until) {
         cluster.trace().add("store", "FAULT answers after " + roundTrip / 1_000_000 + " ms");
-        cluster.network().slowStore(roundTrip, until);
-        cluster.liveness().storeIsSlow(roundTrip, until);
+        cluster.network().slowDcs(roundTrip, until);
+        cluster.liveness().dcsIsSlow(roundTrip, until);
     }
 
     private void outage(long until) {
@@ -367,7 +388,7 @@ final class Faults {
                         "store",
                         "FAULT nobody reaches it for "
                                 + (until - cluster.scheduler().now()) / 1_000_000 + " ms");
-        cluster.store().beginOutage(until, chance.nextBoolean());
+        cluster.dcs().beginOutage(until, chance.nextBoolean());
         if (kinds.contains(Fault.GUARD_KILLED) && chance.nextBoolean()) {
             cluster.scheduler().after(2 * SECOND, () -> cluster.primary()
                     .filter(p -> isOn())
@@ -378,15 +399,15 @@ final class Faults {
 
     private void election() {
         cluster.trace().add("store", "FAULT elects a new leader");
-        cluster.store().beginElection(cluster.scheduler().now() + SECOND / 2 + chance.nextLong(8 * SECOND));
+        cluster.dcs().beginElection(cluster.scheduler().now() + SECOND / 2 + chance.nextLong(8 * SECOND));
     }
 
     /**
-     * In half of the cases the primary's agent dies soon after. The next agent knows the new ttl, but its former lease has the
-     * old one.
+     * Changes {@code ttl}, and in half of the cases crashes the primary's agent soon afterwards. This tests a restarted
+     * agent that reads the new ttl while its previous lease still has the old ttl.
      */
     private void changeTtl(SimNode primary) {
-        // A store cannot keep a lease that is hardly longer than its slack.
+        // The ttl must be well above the slack, which is the time by which the DCS may expire a lease early.
         long shortest = Math.max(
                 cluster.setup().shortestTtl().toSeconds(),
                 2 * cluster.setup().slack().toSeconds());
@@ -423,23 +444,27 @@ final class Faults {
 
     private void jump(SimNode node) {
         long by = chance.nextLong(7200 * SECOND) - 3600 * SECOND;
-        say(node, "the wall clock jumps by " + by / SECOND + " s", () -> node.clock()
+        traceAndRun(node, "the wall clock jumps by " + by / SECOND + " s", () -> node.clock()
                 .setWall(by));
     }
 
     /**
-     * Kills the guard only while no other fault needs it: the design does not survive two such faults at once. An agent that has
-     * just started and waits for the store has not taken over the guard yet, so that counts as a fault too.
+     * Kills the guard process, but only if the agent is working and PostgreSQL would stop promptly. The design
+     * tolerates a failure of the guard or of the agent, not of both at once. A newly started agent counts as working
+     * only after its first decision, because it may not have connected to the guard before that.
      */
     private void killGuard(SimNode node) {
         boolean agentWell = node.agentAnswers() && node.hasDecided();
-        if (agentWell && node.guard().isAlive() && node.postgres().slowUntil == 0 && !node.postgres().stubborn) {
-            say(node, "the guard is killed", node.guard()::end);
+        if (agentWell
+                && node.guard().isAlive()
+                && node.postgres().slowUntil == 0
+                && !node.postgres().servesWhileStopping) {
+            traceAndRun(node, "the guard is killed", node.guard()::end);
         }
     }
 
     void pause() {
-        if (!cluster.operator().saysPaused() && cluster.ledger().hadLeader()) {
+        if (!cluster.operator().isPauseSet() && cluster.ledger().hadLeader()) {
             if (cluster.operator().pause()) {
                 cluster.scheduler().after(20 * SECOND + chance.nextLong(100 * SECOND), this::resume);
             }
@@ -450,25 +475,30 @@ final class Faults {
         cluster.operator().resumeCarefully(() -> suspended = false);
     }
 
-    /** By how much a write is delayed in the network, sometimes until long after its sender gave up. */
-    long lateness() {
+    /**
+     * Returns a random network delay for a DCS write, in nanoseconds. The write may arrive long after its sender timed
+     * out.
+     */
+    long writeDelay() {
         if (!isOn() || lateUntil < cluster.scheduler().now() || chance.nextInt(8) != 0) {
             return 0;
         }
         long late = chance.nextLong(cluster.setup().ttl().toNanos() * 2);
-        // A delayed renewal prolongs the lease, even if the leader is gone by then.
+        // The delayed write may be a renewal that extends the lease of a crashed leader. So count the time allowed for
+        // a failover from the write's arrival.
         cluster.liveness().disturbedUntil(cluster.scheduler().now() + late);
         return late;
     }
 
-    /** Ends all faults and starts the agents that are down. */
-    void healWorld() {
+    /** Clears all faults and starts the agents that are down. */
+    void healAll() {
         cluster.trace().add("all", "the network, the store and the machines are healed");
         cluster.network().heal();
-        cluster.store().heal();
+        cluster.dcs().heal();
         lateUntil = 0;
         lastNetworkChange = cluster.scheduler().now();
-        // The agents that are down are started one after the other.
+        // The agents that are down are started one second apart, so count the time allowed for an election from the
+        // last start.
         cluster.liveness()
                 .disturbedUntil(lastNetworkChange + (1 + cluster.nodes().size()) * SECOND);
         cluster.nodes().forEach(SimNode::heal);

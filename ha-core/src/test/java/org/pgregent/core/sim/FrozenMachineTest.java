@@ -6,7 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** {@link Fault#MACHINE_FREEZE} stops the guard too, so only a hardware watchdog can end the primary in time. */
+/**
+ * Tests a primary whose whole machine freezes. The guard process freezes too, so only a hardware watchdog can stop
+ * PostgreSQL before another node is promoted.
+ */
 class FrozenMachineTest {
 
     private static final long SECOND = 1_000_000_000L;

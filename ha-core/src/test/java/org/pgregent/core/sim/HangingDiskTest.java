@@ -17,7 +17,7 @@ class HangingDiskTest {
             cluster.scheduler().runUntil(120 * SECOND);
             SimNode leader = cluster.primary().orElseThrow();
             leader.postgres().writesFilesNanos = 100 * SECOND;
-            // An agent that starts applies the configuration.
+            // Restart the agent, because it writes the PostgreSQL configuration at startup.
             leader.crashAgent();
             leader.restartLater(Duration.ofSeconds(1));
             for (int second = 121; second <= 240; second++) {
@@ -29,9 +29,12 @@ class HangingDiskTest {
         }
     }
 
-    /** The leader's agent runs and reaches the store, but the processes of its PostgreSQL can neither answer nor end. */
+    /**
+     * The leader's agent runs and reaches the DCS, but its PostgreSQL processes hang in disk I/O and can neither answer
+     * nor exit. The agent must stop renewing its lease, so that another node takes over.
+     */
     @Test
-    void aLeaderWithADeadDiskLetsItsLeaseEnd() {
+    void aLeaderWithAHungDiskLetsItsLeaseExpire() {
         SimCluster cluster = new SimCluster(Setup.quiet(3, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
         try {
             cluster.begin();
@@ -46,7 +49,7 @@ class HangingDiskTest {
                     .isNotEqualTo(leader);
             leader.postgres().diskIsBack();
             cluster.scheduler().runUntil(1000 * SECOND);
-            assertThat(cluster.missing()).isEmpty();
+            assertThat(cluster.healthProblem()).isEmpty();
         } finally {
             cluster.scheduler().close();
         }

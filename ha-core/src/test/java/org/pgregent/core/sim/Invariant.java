@@ -5,12 +5,15 @@ import java.util.Optional;
 import java.util.function.Function;
 
 /**
- * A condition that must hold after every event. Conditions on a single event (an acknowledgement, a write to the store, a
- * promotion) are checked in {@link Ledger} when it happens.
+ * A condition that must hold after every simulated event. Conditions on a single event (a commit acknowledgement, a DCS
+ * write, a promotion) are checked in {@link Ledger} when that event occurs.
  */
 record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
 
-    /** Implies that an old primary acknowledges no write after a new one has begun to. */
+    /**
+     * At most one node accepts writes. This implies that an old primary acknowledges no write after a new primary has
+     * acknowledged its first.
+     */
     static final String ONE_PRIMARY = "one-primary";
 
     static final String WRITABLE_ONLY_UNDER_A_LEASE = "writable-only-under-a-lease";
@@ -72,12 +75,14 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     }
 
     /**
-     * The safe inequality itself: by D, when another node may get the leader key, no process of the old primary is alive. This is
-     * stricter than "no two primaries", because it fails even if no other node is quick enough to lead.
+     * Checks the core safety condition: the old primary accepts no writes once its lease has expired and another node
+     * may acquire the leader key. This is stricter than "no two primaries", because it fails even if no other node is
+     * promoted in time.
      *
-     * <p>Exceptions: in pause a primary keeps running without a lease on purpose. Before the first leader there is no lease yet.
-     * For the length of one lease after the store lost its data or an operator deleted the leader key, the primary may take the
-     * key again if no other node holds it. In failsafe mode the acceptances of all members in the failsafe key stand for the lease.
+     * <p>There are four exceptions. In maintenance mode a primary deliberately keeps running without a lease. Before
+     * the first leader there is no lease. For one ttl after the DCS lost its data or an operator deleted the leader
+     * key, the primary may reacquire the key if no other node holds it. In failsafe mode the acceptances of all members
+     * in the /failsafe key replace the lease.
      */
     private static Optional<String> writableWithoutLease(SimCluster cluster) {
         for (SimNode node : cluster.nodes()) {
@@ -85,7 +90,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
                 cluster.ledger().excused(node, false);
                 continue;
             }
-            boolean holds = cluster.store()
+            boolean holds = cluster.dcs()
                     .holder()
                     .map(h -> h.node().equals(node.name()))
                     .orElse(false);
@@ -96,11 +101,11 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
             } else if (cluster.ledger().hadLeader()
                     && !cluster.ledger().isExcused(node)
                     && !cluster.failsafe().allAccepted(node)
-                    && !cluster.faults().mistakes().wasRobbedLately(node)
-                    && !(cluster.faults().leaderForgottenLately()
-                            && cluster.store().holder().isEmpty())) {
+                    && !cluster.faults().mistakes().lostLeaderKeyRecently(node)
+                    && !(cluster.faults().leaderKeyLostRecently()
+                            && cluster.dcs().holder().isEmpty())) {
                 return Optional.of(node.name() + " accepts writes, the leader key is held by "
-                        + cluster.store().holder().map(SimStore.Holder::node).orElse("nobody"));
+                        + cluster.dcs().holder().map(SimDcsServer.Holder::node).orElse("nobody"));
             }
         }
         return Optional.empty();

@@ -12,7 +12,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
-import org.pgregent.core.agent.AgentTrials;
+import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RaceMemory;
@@ -24,33 +24,36 @@ import org.pgregent.core.rules.RuleBook;
 import org.pgregent.core.sim.Branch.Point;
 
 /**
- * Bugs that this agent or other high-availability tools had. Each runs twice on the same cluster: the agent survives it, and the
- * same agent without the safeguard against that bug shows the bug. So a safeguard that seems unused is not removed by mistake.
+ * Reproduces bugs that this agent or other high-availability tools have had. Each scenario runs twice: the real agent
+ * must pass, and an agent without the relevant safeguard must show the bug. This keeps a safeguard that seems unused
+ * from being removed by mistake.
  */
 class KnownBugsTest {
 
     private static final long SECOND = 1_000_000_000L;
 
     /**
-     * @param bug what went wrong
-     * @param guard the safeguard that prevents it here
-     * @param setup the cluster
-     * @param story runs the case; returns a description of what is wrong at its end, if anything
-     * @param unguarded an agent that lacks the safeguard
+     * A past bug and the scenario that reproduces it.
+     *
+     * @param bug the description of the bug
+     * @param safeguard the description of the safeguard that prevents the bug
+     * @param setup the configuration of the simulated cluster
+     * @param scenario runs the scenario and returns a description of the failure, if there is one
+     * @param withoutSafeguard creates an agent that lacks the safeguard
      */
     private record KnownBug(
             String bug,
-            String guard,
+            String safeguard,
             Setup setup,
-            Function<SimCluster, Optional<String>> story,
-            SimAgent.Maker unguarded) {
+            Function<SimCluster, Optional<String>> scenario,
+            SimAgent.Factory withoutSafeguard) {
 
-        Optional<String> happensTo(SimAgent.Maker agents) {
+        Optional<String> happensTo(SimAgent.Factory agents) {
             SimCluster cluster = new SimCluster(setup, agents, Mutant.NONE, true);
             try {
                 cluster.begin();
                 cluster.scheduler().runUntil(120 * SECOND);
-                return story.apply(cluster);
+                return scenario.apply(cluster);
             } catch (Violation broken) {
                 return Optional.of(
                         broken + "\n" + String.join("\n", cluster.trace().lines()));
@@ -68,14 +71,14 @@ class KnownBugsTest {
                     "a node whose PostgreSQL is down starts it although nobody leads",
                     USUAL,
                     KnownBugsTest::powerCutDuringAFailover,
-                    without("no node leads: start as a replica, to take part in the race")),
+                    without("there is no leader: start as a standby to take part in the election")),
             new KnownBug(
                     "a standby that was behind is promoted after a power cut, and what the leader wrote last is lost",
                     "an agent that has just begun gives the node that PostgreSQL followed time to come back",
                     USUAL,
                     KnownBugsTest::leaderComesBackLast,
                     changing(
-                            "the most advanced replica takes the leader key",
+                            "the standby with the most WAL acquires the leader key",
                             s -> new Situation(
                                     s.cluster(),
                                     s.node(),
@@ -89,13 +92,13 @@ class KnownBugsTest {
                     USUAL,
                     KnownBugsTest::powerCutDuringAFailover,
                     without(
-                            "a replica follows the leader, or the member named in replicatefrom",
-                            "a replica that does not stream compares its timeline with the leader's")),
+                            "a standby follows the leader, or the member named in replicatefrom",
+                            "a standby that does not stream compares its timeline with the leader's")),
             new KnownBug(
                     "a second primary, because the first one's agent died before it could say that it leads",
                     "a node's member key says that it may become primary before it is promoted",
                     USUAL,
-                    KnownBugsTest::promotedAndNotOnRecord,
+                    KnownBugsTest::promotedBeforePublishingTheRole,
                     always(KnownBugsTest::withoutThePromoted, "")),
             new KnownBug(
                     "a standby is promoted beside its primary, because its agent's file names the wrong scope",
@@ -112,7 +115,7 @@ class KnownBugsTest {
                     KnownBugsTest::emptyNodeFirst,
                     replacing(
                             "the initialize key is missing: a node that belonged to the cluster writes it again",
-                            KnownBugsTest::registerWhateverIsHere)),
+                            KnownBugsTest::registerAnyDataDirectory)),
             new KnownBug(
                     "a failover because the leader's machine stood still for less than a second",
                     "the lease is renewed so often that a late renewal is in time, whatever loop_wait is",
@@ -127,22 +130,22 @@ class KnownBugsTest {
                     }));
 
     @TestFactory
-    Stream<DynamicTest> doesNotHappen() {
+    Stream<DynamicTest> theAgentDoesNotHaveTheBug() {
         return ALL.stream()
                 .map(known -> DynamicTest.dynamicTest(known.bug(), () -> assertThat(known.happensTo(RealAgent::new))
                         .isEmpty()));
     }
 
     @TestFactory
-    Stream<DynamicTest> happensWithoutItsGuard() {
+    Stream<DynamicTest> theBugOccursWithoutItsSafeguard() {
         return ALL.stream()
                 .map(known -> DynamicTest.dynamicTest(
-                        "unless " + known.guard(),
-                        () -> assertThat(known.happensTo(known.unguarded())).isPresent()));
+                        "unless " + known.safeguard(), () -> assertThat(known.happensTo(known.withoutSafeguard()))
+                                .isPresent()));
     }
 
     private static RaceMemory forgettingUpstream(RaceMemory race) {
-        return new RaceMemory(race.noRaceUntil(), race.tookFor(), race.received(), Optional.empty());
+        return new RaceMemory(race.noRaceUntil(), race.acquiredForRequest(), race.received(), Optional.empty());
     }
 
     /** The leader's machine dies, another node is being promoted, and then all machines lose power. */
@@ -157,7 +160,7 @@ class KnownBugsTest {
         cluster.scheduler().runUntil(cluster.scheduler().now() + 60 * SECOND);
         cluster.nodes().forEach(SimNode::startAgent);
         cluster.scheduler().runUntil(cluster.scheduler().now() + 180 * SECOND);
-        return cluster.missing();
+        return cluster.healthProblem();
     }
 
     /** The standbys lag when all machines lose power, and the leader's machine is the last to boot. */
@@ -185,10 +188,10 @@ class KnownBugsTest {
     }
 
     /**
-     * n3 is frozen while the leader dies and n2 is promoted. n2's agent dies during the promotion, an operator deletes the leader
-     * key, and n3 goes on: it has never seen n2 lead.
+     * n3 is frozen while the leader crashes and n2 is promoted. n2's agent crashes during the promotion and an operator
+     * deletes the leader key. Then n3 resumes without ever having seen n2 as the leader.
      */
-    private static Optional<String> promotedAndNotOnRecord(SimCluster cluster) {
+    private static Optional<String> promotedBeforePublishingTheRole(SimCluster cluster) {
         SimNode leader = cluster.primary().orElseThrow();
         SimNode asleep =
                 cluster.nodes().stream().filter(n -> n != leader).findFirst().orElseThrow();
@@ -206,7 +209,7 @@ class KnownBugsTest {
         return cluster.primary().isPresent() ? Optional.empty() : Optional.of("there is no primary");
     }
 
-    /** The configuration file of a standby's agent has a wrong scope, and the store has no keys for it. */
+    /** A standby's agent is restarted with a wrong {@code scope}, for which the DCS has no keys. */
     private static Optional<String> standbyWithTheWrongScope(SimCluster cluster) {
         SimNode standby = cluster.nodes().stream()
                 .filter(n -> n.postgres().isReplica())
@@ -228,9 +231,9 @@ class KnownBugsTest {
                 .findFirst()
                 .orElseThrow();
         cluster.nodes().forEach(SimNode::crashMachine);
-        cluster.store().wipe();
+        cluster.dcs().wipe();
         replaced.postgres().emptied();
-        replaced.postgres().noted = Optional.empty();
+        replaced.postgres().recordedCluster = Optional.empty();
         replaced.startAgent();
         cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 4);
         cluster.nodes().stream().filter(n -> n != replaced).forEach(SimNode::startAgent);
@@ -241,12 +244,15 @@ class KnownBugsTest {
                 : Optional.of("the primary's system identifier was " + id + ", now " + now);
     }
 
-    /** An agent that keeps no note of its cluster registers any data folder it finds. */
-    private static Optional<Decision> registerWhateverIsHere(Situation s) {
+    /**
+     * A deliberately faulty rule: writes the system identifier of any local data directory to the /initialize key,
+     * without checking that the node has been a member of the cluster.
+     */
+    private static Optional<Decision> registerAnyDataDirectory(Situation s) {
         boolean waits = !s.postgres().isPrimary()
                 && s.now()
                                 .since(s.memory()
-                                        .store()
+                                        .dcs()
                                         .leaderlessSince()
                                         .orElse(s.now().monotonicNanos()))
                                 .compareTo(s.settings().ttl())
@@ -273,7 +279,7 @@ class KnownBugsTest {
         ClusterView seen = new ClusterView(
                 c.reachable(),
                 c.readNanos(),
-                c.trouble(),
+                c.error(),
                 c.initialize(),
                 c.config(),
                 c.leader(),
@@ -292,7 +298,11 @@ class KnownBugsTest {
         return new MemberView(member.name(), fields, member.leaseId(), member.version());
     }
 
-    /** The agent stalls again and again, each time half a second later in its loop. Without the safeguard the loop takes 12 s. */
+    /**
+     * Freezes the leader's machine repeatedly for 870 ms, and reports a failure if its primary is stopped. The freezes
+     * are 24.5 s apart and loop_wait is 12 s, so each hits the HA cycle 0.5 s later than the previous one, and one of
+     * them delays a lease renewal.
+     */
     private static Optional<String> shortStalls(SimCluster cluster) {
         SimNode leader = cluster.primary().orElseThrow();
         for (int round = 0; round < 27; round++) {
@@ -306,8 +316,8 @@ class KnownBugsTest {
         return Optional.empty();
     }
 
-    private static SimAgent.Maker without(String... sentences) {
-        return (local, ports) -> new RealAgent(AgentTrials.withRules(
+    private static SimAgent.Factory without(String... sentences) {
+        return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
@@ -315,8 +325,8 @@ class KnownBugsTest {
                         .toList()));
     }
 
-    private static SimAgent.Maker replacing(String sentence, Function<Situation, Optional<Decision>> other) {
-        return (local, ports) -> new RealAgent(AgentTrials.withRules(
+    private static SimAgent.Factory replacing(String sentence, Function<Situation, Optional<Decision>> other) {
+        return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
@@ -324,21 +334,27 @@ class KnownBugsTest {
                         .toList()));
     }
 
-    /** All rules get a changed situation, and the rule with this sentence registers any data folder it finds. */
-    private static SimAgent.Maker always(Function<Situation, Situation> sees, String registering) {
-        return (local, ports) -> new RealAgent(AgentTrials.withRules(
+    /**
+     * Returns a factory of deliberately faulty agents, whose decision rules all receive their input as falsified by
+     * {@code sees}. The rule named {@code registering} is replaced with {@link #registerAnyDataDirectory}.
+     */
+    private static SimAgent.Factory always(Function<Situation, Situation> sees, String registering) {
+        return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
                         .map(rule -> rule.sentence().equals(registering)
-                                ? Rule.rule(registering, KnownBugsTest::registerWhateverIsHere)
+                                ? Rule.rule(registering, KnownBugsTest::registerAnyDataDirectory)
                                 : seeing(rule, sees))
                         .toList()));
     }
 
-    /** Only the rule with this sentence gets a changed situation. */
-    private static SimAgent.Maker changing(String sentence, Function<Situation, Situation> sees) {
-        return (local, ports) -> new RealAgent(AgentTrials.withRules(
+    /**
+     * Returns a factory of deliberately faulty agents, in which the decision rule named {@code sentence} receives its
+     * input as falsified by {@code sees}.
+     */
+    private static SimAgent.Factory changing(String sentence, Function<Situation, Situation> sees) {
+        return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()

@@ -11,18 +11,19 @@ import java.util.TreeSet;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.sim.Branch.Point;
 
-/**
- * Records what clients were told, which writes the store applied and which node became primary, and checks that each was allowed.
- */
+/** Records acknowledged commits, applied DCS writes and promotions, and checks each of them against the invariants. */
 final class Ledger {
 
-    /** Longer than a peer's answer is valid, plus the time to act on it. */
+    /**
+     * How long past node states are kept (5 s), to check that the best standby was promoted. An agent bases a promotion
+     * only on status responses that are younger than this.
+     */
     private static final long REMEMBERED_NANOS = 5_000_000_000L;
 
     private record Seen(long at, String node, Point wal, boolean eligible) {}
 
     private final SimCluster cluster;
-    private final Losses losses;
+    private final DataLossCheck losses;
     private final ArrayDeque<List<Seen>> remembered = new ArrayDeque<>();
     private final TreeSet<String> excused = new TreeSet<>();
     private final TreeMap<String, Integer> allowed = new TreeMap<>();
@@ -42,7 +43,7 @@ final class Ledger {
 
     Ledger(SimCluster cluster) {
         this.cluster = cluster;
-        this.losses = new Losses(cluster);
+        this.losses = new DataLossCheck(cluster);
     }
 
     boolean hadLeader() {
@@ -57,7 +58,7 @@ final class Ledger {
         return acknowledged;
     }
 
-    /** How often the leader key changed hands. */
+    /** Returns how often the leader key was newly acquired. */
     int leaderCount() {
         return leaders;
     }
@@ -66,12 +67,14 @@ final class Ledger {
         return losses.lastAcknowledged();
     }
 
-    /** A person has accepted the loss of what was acknowledged so far. */
+    /** Records that an operator has accepted the loss of the commits acknowledged so far. */
     void lossAccepted() {
         losses.forget();
     }
 
-    /** From now on nothing may change in a cluster without faults. */
+    /**
+     * Marks the cluster as formed. From now on, a promotion or postmaster exit in a run without faults is a violation.
+     */
     void settled() {
         settled = true;
     }
@@ -104,7 +107,7 @@ final class Ledger {
         if (!news) {
             return;
         }
-        cluster.promise().told(node, upTo);
+        cluster.syncGuarantee().clientsRelyOn(node, upTo);
         long timeline = pg.wal.branch().timeline();
         checkTimeline(node, timeline);
         timelineMax = timeline;
@@ -113,9 +116,10 @@ final class Ledger {
     }
 
     /**
-     * No write may be acknowledged on an older timeline than the one in the store, or than one that a primary had for a whole
-     * lease. Exception: a primary that dies right after its promotion, before it could publish its new timeline. The other nodes
-     * cannot know of it, so its writes are lost, as asynchronous replication allows.
+     * Checks that no write is acknowledged on a timeline older than the one recorded in the DCS, or older than one that
+     * a primary used for a whole ttl. A primary that crashes right after its promotion, before it publishes its
+     * timeline, is exempt: the other nodes cannot know that timeline, so its writes are lost, as asynchronous
+     * replication allows.
      */
     private void checkTimeline(SimNode node, long timeline) {
         long now = cluster.scheduler().now();
@@ -132,17 +136,17 @@ final class Ledger {
         timelineMaxNanos = now - timelineSince;
     }
 
-    /** For how long there is a leader now; less than nothing if there is none. */
+    /** Returns the nanoseconds since the current leader acquired the leader key, or -1 if there is no leader. */
     private long leaderSince() {
-        return cluster.store().holder().isPresent() ? cluster.scheduler().now() - leaderKeyTaken : -1;
+        return cluster.dcs().holder().isPresent() ? cluster.scheduler().now() - leaderKeyTaken : -1;
     }
 
-    private long longestPass() {
+    private long longestCycle() {
         return 2 * cluster.setup().retryTimeout().toNanos();
     }
 
     void becamePrimary(SimNode node, String how) {
-        cluster.orders().becamePrimary(node);
+        cluster.failoverRequests().becamePrimary(node);
         cluster.failsafe().becamePrimary(node);
         PgServer pg = node.postgres();
         if (settled && cluster.setup().isQuiet()) {
@@ -153,12 +157,12 @@ final class Ledger {
                     Invariant.ONE_CLUSTER,
                     node.name() + " " + how + " with system id " + pg.systemId + ", the cluster's is " + clusterId);
         }
-        cluster.promise().becamePrimary(node);
+        cluster.syncGuarantee().becamePrimary(node);
         losses.becamePrimary(node);
         acknowledgeFirst(node, pg);
     }
 
-    /** A client may be waiting, so the new primary acknowledges its first write at once. */
+    /** Commits the new primary's first write immediately, because a client may already be waiting. */
     private void acknowledgeFirst(SimNode node, PgServer pg) {
         if (pg.commit()) {
             acknowledge(node, pg);
@@ -166,8 +170,9 @@ final class Ledger {
     }
 
     /**
-     * An agent may not make PostgreSQL writable after D - B, when it should already be stopping it. The guard would end
-     * PostgreSQL in time, but must not be needed for that.
+     * Checks that the agent does not make PostgreSQL writable when its lease is about to expire, that is, after the
+     * time at which it must stop a primary. The guard process would still kill PostgreSQL in time, but the agent must
+     * not rely on that.
      */
     void aboutToBecomeWritable(SimNode node) {
         Optional<Long> stopAt = node.guard().stopAtNanos();
@@ -178,22 +183,30 @@ final class Ledger {
         }
     }
 
-    /** {@code pre_promote} allowed the promotion. That holds only as long as this node keeps the leader key. */
+    /**
+     * Records that {@code pre_promote} allowed the promotion. The permission is valid only while this node keeps the
+     * leader key.
+     */
     void promotionAllowed(SimNode node) {
         allowed.put(node.name(), leaders);
     }
 
-    /** @param next the number of the new timeline */
-    void promotionAsked(SimNode node, long next) {
+    /**
+     * Checks that the node is allowed to request its promotion.
+     *
+     * @param next the number of the new timeline
+     */
+    void promotionRequested(SimNode node, long next) {
         promotedInAWipe.remove(node.name());
         boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
-        // An operator may have deleted the leader key since {@code pre_promote} ran.
-        boolean robbed = cluster.faults().mistakes().wasRobbedLately(node);
+        // Check that pre_promote allowed this promotion since the node last acquired the leader key. Skip that if an
+        // operator recently deleted the key, because the node may have reacquired it after the script ran.
+        boolean robbed = cluster.faults().mistakes().lostLeaderKeyRecently(node);
         if (asks && !robbed && !cluster.faults().wipedLately() && allowed.getOrDefault(node.name(), -1) != leaders) {
             cluster.violated(
                     Invariant.USERS_ALLOW, node.name() + " is being promoted, and pre_promote did not allow it");
         }
-        if (cluster.operator().isPausedForAll() && !cluster.orders().named(node)) {
+        if (cluster.operator().isPausedForAll() && !cluster.failoverRequests().named(node)) {
             cluster.violated(Invariant.PAUSE_PROMOTES_NOBODY, node.name() + " is being promoted in pause");
         }
         if (next <= timelineRecorded) {
@@ -204,17 +217,24 @@ final class Ledger {
         }
     }
 
-    /** If two promotions take the same number, neither a standby nor pg_rewind can tell the two timelines apart. */
+    /**
+     * Checks that no timeline number is used twice. Neither a standby nor pg_rewind can distinguish two timelines with
+     * the same number.
+     */
     void timelineBegins(SimNode node, long timeline) {
-        // If the store lost its data during this promotion, no other node can know the number.
+        // Skip the check if the DCS lost its data during this promotion, because the other nodes then cannot know that
+        // this timeline number is taken.
         if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
             cluster.violated(
                     Invariant.TIMELINE_ONCE, node.name() + " begins timeline " + timeline + ", as another did");
         }
     }
 
-    /** The store has lost its history, so nodes can no longer know which timelines there were. */
-    void storeWiped() {
+    /**
+     * Resets the timeline checks after the DCS lost its data, because without the /history key the nodes cannot know
+     * the earlier timelines.
+     */
+    void dcsWiped() {
         timelineRecorded = 0;
         timelinesBegun.clear();
         cluster.nodes().stream()
@@ -223,8 +243,8 @@ final class Ledger {
         timelineMax = 0;
         timelineMaxNanos = 0;
         claimant = Optional.empty();
-        cluster.orders().storeWiped();
-        cluster.promise().forget();
+        cluster.failoverRequests().dcsWiped();
+        cluster.syncGuarantee().forget();
     }
 
     void postmasterEnded(SimNode node) {
@@ -234,10 +254,10 @@ final class Ledger {
     }
 
     /**
-     * The guard is for agents that are dead or frozen. An agent that was awake for a whole lease must have stopped its primary by
-     * D - B itself.
+     * Called when the guard process signals PostgreSQL because the lease is about to expire. Reports a violation if the
+     * agent has run normally for a whole ttl, because the agent should then have stopped the primary itself.
      */
-    void guardHadTo(SimNode node) {
+    void guardIntervened(SimNode node) {
         PgServer pg = node.postgres();
         boolean toldToStop = pg.state == PgServer.State.STOPPING;
         boolean awake = node.upNanos() > cluster.setup().ttl().toNanos();
@@ -248,24 +268,27 @@ final class Ledger {
         }
     }
 
-    /** A data folder is renamed away or deleted. */
-    void folderGone(SimNode node, boolean removed) {
+    /** Checks that the agent was allowed to rename or delete the data directory. */
+    void dataDirectoryGone(SimNode node, boolean removed) {
         PgServer pg = node.postgres();
         cluster.trace()
                 .add(node.name(), "postgres: data folder " + (removed ? "removed" : "set aside") + " at " + pg.wal);
-        boolean asked = removed && cluster.operations().explains(node);
+        boolean asked = removed && cluster.nodeRequests().consumeReinitRequest(node);
         boolean leads =
-                cluster.store().holder().map(h -> h.node().equals(node.name())).orElse(false);
-        if (pg.folder == DataDir.PRESENT && asked && leads) {
+                cluster.dcs().holder().map(h -> h.node().equals(node.name())).orElse(false);
+        if (pg.dataDir == DataDir.PRESENT && asked && leads) {
             cluster.violated(Invariant.DATA_KEPT, node.name() + " removed its data folder, and is the leader");
         }
-        if (pg.folder == DataDir.PRESENT && removed && !asked && cluster.setup().rewinds()) {
+        if (pg.dataDir == DataDir.PRESENT
+                && removed
+                && !asked
+                && cluster.setup().rewinds()) {
             cluster.violated(Invariant.DATA_KEPT, node.name() + " removed its data folder, which nothing asks for");
         }
-        if (hadLeader && pg.folder == DataDir.PRESENT && pg.systemId.equals(clusterId)) {
+        if (hadLeader && pg.dataDir == DataDir.PRESENT && pg.systemId.equals(clusterId)) {
             boolean last = cluster.nodes().stream()
                     .noneMatch(n -> n != node
-                            && n.postgres().folder == DataDir.PRESENT
+                            && n.postgres().dataDir == DataDir.PRESENT
                             && n.postgres().systemId.equals(clusterId));
             if (last || !removed) {
                 cluster.violated(
@@ -275,10 +298,11 @@ final class Ledger {
     }
 
     /**
-     * Checks who wrote to a key of the leader. The writer must hold the leader key, or have held it when it sent the write. In
-     * the second case the write must be conditional on the version it read, so that it cannot overwrite a new leader's value.
+     * Checks a write to a key that only the leader may write. The writer must hold the leader key, or have held it when
+     * it sent the write. In the second case the write must be conditional on the version it read, so that it cannot
+     * overwrite a new leader's value.
      */
-    void landed(SimStore.Landed write) {
+    void writeApplied(SimDcsServer.AppliedWrite write) {
         if (!write.key().equals("status")) {
             cluster.trace()
                     .add(
@@ -290,9 +314,10 @@ final class Ledger {
         }
         Optional<String> author = Optional.of(write.writer());
         boolean holder = write.holder().equals(author);
-        // If an operator deleted the leader key, the leader may not know it yet.
-        boolean robbed = write.holder().isEmpty() && cluster.faults().leaderForgottenLately()
-                || cluster.faults().mistakes().wasRobbedLately(cluster.node(write.writer()));
+        // If an operator deleted the leader key, the leader may not know it yet, so its conditional writes are still
+        // allowed.
+        boolean robbed = write.holder().isEmpty() && cluster.faults().leaderKeyLostRecently()
+                || cluster.faults().mistakes().lostLeaderKeyRecently(cluster.node(write.writer()));
         boolean lateButTied = write.guarded() && (write.holderWhenSent().equals(author) || robbed);
         boolean allowed =
                 switch (write.key()) {
@@ -300,9 +325,9 @@ final class Ledger {
                     case "initialize" -> holder || lateButTied || mayInitialize(write);
                     case "config" ->
                         holder || lateButTied || (write.holder().isEmpty() && !hadLeader && claimant.equals(author));
-                    // While there is no leader, every node may delete a scheduled switchover. Its view may be as old as
-                    // a pass.
-                    case "failover" -> holder || lateButTied || write.guarded() && leaderSince() < longestPass();
+                    // While there is no leader, any node may delete a scheduled switchover. Allow such a write for one
+                    // more HA cycle after an election, because the writer may not have seen the new leader yet.
+                    case "failover" -> holder || lateButTied || write.guarded() && leaderSince() < longestCycle();
                     default -> holder || lateButTied;
                 };
         if (!allowed) {
@@ -321,20 +346,20 @@ final class Ledger {
             }
         }
         if (write.key().equals("sync")) {
-            cluster.promise().written(write.value());
+            cluster.syncGuarantee().written(write.value());
         }
         if (write.key().equals("sync") || write.key().equals("failsafe")) {
-            cluster.promise().checkFailsafeKey();
+            cluster.syncGuarantee().checkFailsafeKey();
         }
         if (write.key().equals("failover")) {
-            cluster.orders().changed();
+            cluster.failoverRequests().changed();
         }
         if (write.key().equals("leader")) {
             SimNode writer = cluster.node(write.writer());
             if (write.value().isEmpty()) {
-                cluster.orders().released(writer);
+                cluster.failoverRequests().released(writer);
             } else if (!holder) {
-                cluster.orders().taken(writer);
+                cluster.failoverRequests().taken(writer);
             }
         }
         if (write.key().equals("initialize")) {
@@ -352,14 +377,16 @@ final class Ledger {
     }
 
     /**
-     * The first node to claim the {@code initialize} key may write it. Every node may delete a claim that makes no progress, if
-     * the key has not changed since it was read; the node that made the claim has then lost the race.
+     * Returns whether this write to the /initialize key is allowed. A node claims the right to bootstrap by creating
+     * the key with an empty value, and may then update it. Any node may delete a stalled claim, provided that the key
+     * has not changed since that node read it.
      */
-    private boolean mayInitialize(SimStore.Landed write) {
+    private boolean mayInitialize(SimDcsServer.AppliedWrite write) {
         boolean withdrawsClaim =
                 write.before().equals(Optional.of("")) && write.value().isEmpty() && write.guarded();
         boolean first = write.before().isEmpty() || claimant.equals(Optional.of(write.writer()));
-        // After the store lost its data, a node with the cluster's data may replace the claim of an empty node.
+        // After the DCS lost its data, a node with the cluster's data may replace the claim of a node with an empty
+        // data directory.
         boolean hasTheData = write.before().equals(Optional.of(""))
                 && write.guarded()
                 && clusterId.isPresent()
@@ -368,7 +395,7 @@ final class Ledger {
         return withdrawsClaim || hasTheData || (write.holder().isEmpty() && first);
     }
 
-    void remember() {
+    void recordNodeStates() {
         long now = cluster.scheduler().now();
         List<Seen> all = new ArrayList<>(cluster.nodes().size());
         for (SimNode node : cluster.nodes()) {
@@ -383,7 +410,7 @@ final class Ledger {
                             && !pg.isUnreadable()
                             && !cluster.failsafe().isOutside(node)
                             && node.agentAnswers()
-                            && cluster.store().member(node.name()).isPresent()));
+                            && cluster.dcs().member(node.name()).isPresent()));
         }
         remembered.addLast(all);
         while (now - remembered.peekFirst().get(0).at() > REMEMBERED_NANOS) {
@@ -392,8 +419,9 @@ final class Ledger {
     }
 
     /**
-     * No other replica may have been reachable and ahead on the same history for the last seconds. This is checked at the decision,
-     * because an agent that freezes afterwards cannot take account of what happens meanwhile.
+     * Checks that no other standby was reachable and had more WAL on the same history throughout the last few seconds.
+     * The check runs when the agent decides to promote, because an agent that freezes afterwards cannot react to later
+     * changes.
      */
     void promotionDecided(SimNode node) {
         PgServer pg = node.postgres();
@@ -401,10 +429,12 @@ final class Ledger {
         if (!hadLeader
                 || pg.wal == null
                 || !pg.isReplica()
-                // There the acknowledged commits count, not the longest WAL.
-                || cluster.promise().isActive()
+                // Skip the check in synchronous mode, where the winner needs only the acknowledged commits, not the
+                // most WAL.
+                || cluster.syncGuarantee().isActive()
                 || cluster.operator().wasPausedLately()
-                // After the store lost its data, members that have not registered again cannot be asked.
+                // Skip the check after the DCS lost its data, because members that have not registered again cannot be
+                // queried.
                 || cluster.faults().wipedLately()
                 || remembered.isEmpty()
                 || now - remembered.peekFirst().get(0).at() < REMEMBERED_NANOS * 9 / 10
@@ -422,7 +452,7 @@ final class Ledger {
                     && pg.wal.isPrefixOf(then.wal())
                     && pg.wal.lsn() < then.wal().lsn()
                     && !other.isForbidden()
-                    && !cluster.orders().mayPassOver(node, other)) {
+                    && !cluster.failoverRequests().mayPassOver(node, other)) {
                 cluster.violated(
                         Invariant.BEST_CANDIDATE,
                         node.name() + " at " + pg.wal + " is promoted, though " + other.name() + " has been at "

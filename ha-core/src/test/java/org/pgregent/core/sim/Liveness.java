@@ -4,78 +4,94 @@ import java.util.List;
 import org.pgregent.core.model.PostgresView.DataDir;
 
 /**
- * Checks that a cluster has a primary in time after the last fault. The time starts again with each fault and with its end.
- * Example: the network is cut at 100 s and whole again at 130 s, so with a ttl of 30 s there must be a primary by 170 s.
+ * Checks that the cluster has a primary soon enough after the last fault: normally within ttl + 10 s. That period
+ * restarts when a fault begins and when it ends. For example, if the network is cut at 100 s and restored at 130 s,
+ * then with a ttl of 30 s there must be a primary by 170 s.
  */
 final class Liveness {
 
-    /** The reasons for which a living node may refuse to lead until an operator acts. {@code docs/safety.md} lists the same. */
+    /**
+     * The reasons for which a running node may refuse to become leader until an operator intervenes.
+     * {@code docs/safety.md} lists the same reasons.
+     */
     static final List<String> REASONS = List.of(
             "is behind last known cluster timeline",
             "exceeds maximum replication lag",
             "not allowed to promote",
             "may lack acknowledged commits",
             "both began timeline",
-            "is not in the failsafe key",
+            "is not in the /failsafe key",
             "belongs to a different cluster",
-            "cannot be honoured by this version");
+            "is not supported by this version");
 
     private static final long SECOND = 1_000_000_000L;
 
     /** How long a planned restart or switchover may leave the cluster without a primary. */
     private static final long PLANNED = 15 * SECOND;
 
-    /** An election and a promotion take up to ten HA cycles, each with a renewal, a read and a write. */
+    /**
+     * The number of DCS round trips allowed for an election and a promotion: up to ten HA cycles, each with a lease
+     * renewal (two round trips), a read and a write.
+     */
     private static final int ROUND_TRIPS = 40;
 
     private final SimCluster cluster;
     private long disturbedAt;
     private long troubledUntil;
     private long primaryAt;
-    private long storeRoundTrip;
-    private long storeSlowUntil;
+    private long dcsRoundTrip;
+    private long dcsSlowUntil;
 
     Liveness(SimCluster cluster) {
         this.cluster = cluster;
     }
 
-    /** A fault begins or ends now, or an operator acts. */
+    /**
+     * Restarts the period within which the cluster must have a primary. Called when a fault begins or ends, or an
+     * operator acts.
+     */
     void disturbed() {
         disturbedAt = cluster.scheduler().now();
     }
 
-    /** A fault begins now and ends at the given time. */
+    /**
+     * Restarts the period within which the cluster must have a primary, both now and at the given time, when the fault
+     * ends.
+     */
     void disturbedUntil(long nanos) {
         disturbed();
         cluster.scheduler().at(nanos, this::disturbed);
     }
 
-    /** Until then everything may take long, for example because a promotion is slow. */
+    /** Suspends the liveness check until the given time, for example because a promotion is slow. */
     void troubledUntil(long nanos) {
         disturbed();
         troubledUntil = Math.max(troubledUntil, nanos);
     }
 
-    /** The DCS works, and no write to it is delayed. */
+    /** Returns whether the DCS is available and no write to it is delayed. */
     boolean isCalm() {
-        return !cluster.store().isOut()
-                && !cluster.store().isElecting()
-                && cluster.network().storeDelay() == 0
+        return !cluster.dcs().isOut()
+                && !cluster.dcs().isElecting()
+                && cluster.network().dcsDelay() == 0
                 && troubledUntil <= cluster.scheduler().now();
     }
 
-    /** A slow DCS is no excuse, but each request of an election takes its time. */
-    void storeIsSlow(long roundTrip, long until) {
-        storeRoundTrip = Math.max(roundTrip, slowRoundTrip());
-        storeSlowUntil = Math.max(storeSlowUntil, until);
+    /**
+     * Records that the DCS is slow. The liveness check stays active, but allows extra time for each DCS request of an
+     * election.
+     */
+    void dcsIsSlow(long roundTrip, long until) {
+        dcsRoundTrip = Math.max(roundTrip, slowRoundTrip());
+        dcsSlowUntil = Math.max(dcsSlowUntil, until);
     }
 
-    long storeRoundTrip() {
-        return storeRoundTrip;
+    long dcsRoundTrip() {
+        return dcsRoundTrip;
     }
 
     private long slowRoundTrip() {
-        return storeSlowUntil > Math.max(disturbedAt, primaryAt) ? storeRoundTrip : 0;
+        return dcsSlowUntil > Math.max(disturbedAt, primaryAt) ? dcsRoundTrip : 0;
     }
 
     void check() {
@@ -83,8 +99,8 @@ final class Liveness {
         List<SimNode> living = cluster.nodes().stream().filter(this::isLiving).toList();
         boolean excused = !cluster.ledger().hadLeader()
                 || cluster.operator().isPaused()
-                || cluster.store().isOut()
-                || cluster.store().isElecting()
+                || cluster.dcs().isOut()
+                || cluster.dcs().isElecting()
                 || isHalfCutOff()
                 || leaderMayRecover(living)
                 || troubledUntil > now;
@@ -97,25 +113,30 @@ final class Liveness {
         if (now - primaryAt <= PLANNED + ROUND_TRIPS * slowRoundTrip() || now - disturbedAt <= allowed()) {
             return;
         }
-        if (cluster.promise().canElect(living) && living.stream().noneMatch(node -> node.says("cannot be honoured"))) {
+        if (cluster.syncGuarantee().canElect(living)
+                && living.stream().noneMatch(node -> node.reports("is not supported by this version"))) {
             cluster.violated(
                     Invariant.SYNC_ELECTS,
                     "there is no primary: "
                             + living.stream()
-                                    .map(node -> node.name() + ": " + node.said())
+                                    .map(node -> node.name() + ": " + node.lastReason())
                                     .toList());
         }
-        // Voters stand back for one that lacks votes, as they would themselves.
-        boolean tooFewVotes = living.stream().anyMatch(node -> node.says("Quorum requirement"));
+        // If a node reports that it lacks a quorum, excuse the nodes that leave the election to a better candidate,
+        // because they would lack the quorum too.
+        boolean tooFewVotes = living.stream().anyMatch(node -> node.reports("Quorum requirement"));
         living.stream()
-                .filter(node -> !(tooFewVotes && (node.says("is ahead of my") || node.says("equally tolerable"))))
-                .filter(node -> REASONS.stream().noneMatch(node::says))
-                // An agent that exits for a reason and is restarted has given none yet in its first moments.
+                .filter(node -> !(tooFewVotes && (node.reports("is ahead of my") || node.reports("equally tolerable"))))
+                .filter(node -> REASONS.stream().noneMatch(node::reports))
+                .filter(node -> !followsTheOnlyCandidate(node, living))
+                // Skip an agent that was restarted a moment ago, because it has not reported yet why it does not become
+                // leader.
                 .filter(node -> node.hasDecided() || node.upNanos() > SECOND)
-                // Only a primary can send the WAL that such a standby needs; a former primary can write it itself.
+                // Skip a standby that accepts no connections until it gets a running-transactions snapshot, because
+                // that needs WAL from a primary. Do not skip a crashed former primary, which can write that WAL itself.
                 .filter(node -> !node.postgres().awaitsSnapshot() || node.postgres().startedAloneAfterCrash)
-                // A node without data cannot lead; it waits for a leader to copy from.
-                .filter(node -> node.postgres().folder == DataDir.PRESENT
+                // Skip a node without data, because it cannot become leader and waits for a leader to clone from.
+                .filter(node -> node.postgres().dataDir == DataDir.PRESENT
                         || !cluster.ledger().hadLeader())
                 .findFirst()
                 .ifPresent(node -> cluster.violated(
@@ -125,26 +146,44 @@ final class Liveness {
                                         (now - disturbedAt) / SECOND,
                                         (now - primaryAt) / SECOND,
                                         node.name(),
-                                        node.said())));
+                                        node.lastReason())));
     }
 
     /**
-     * The start of the leader's PostgreSQL may take primary_start_timeout, which a restarted agent counts from its own start. Crash
-     * recovery may take any time if no standby could take over.
+     * Returns whether the lack of a primary is acceptable because the leader's PostgreSQL is still starting. That holds
+     * during {@code primary_start_timeout}, which a restarted agent counts from its own start. If no standby could take
+     * over, it also holds for as long as crash recovery runs or the disk is full.
      */
     private boolean leaderMayRecover(List<SimNode> living) {
-        SimNode leader = cluster.store().holder().map(holder -> cluster.node(holder.node())).orElse(null);
+        SimNode leader = cluster.dcs()
+                .holder()
+                .map(holder -> cluster.node(holder.node()))
+                .orElse(null);
         if (leader == null) {
             return false;
         }
         PgServer pg = leader.postgres();
         long waited = Math.min(cluster.scheduler().now() - pg.startedAt, leader.upNanos());
-        if (waited < Setup.PRIMARY_START_TIMEOUT * SECOND) {
-            return pg.recoveryNanos > 0 || pg.awaitsSnapshot();
+        if (waited < Setup.PRIMARY_START_TIMEOUT * SECOND && (pg.recoveryNanos > 0 || pg.awaitsSnapshot())) {
+            return true;
         }
-        return pg.recoveryNanos > 0
+        return (pg.recoveryNanos > 0 || pg.diskFull() && pg.wal != null)
                 && (living.stream().noneMatch(node -> couldReplace(node, pg))
-                        || cluster.promise().isActive() && !cluster.promise().canElect(living));
+                        || cluster.syncGuarantee().isActive()
+                                && !cluster.syncGuarantee().canElect(living));
+    }
+
+    /**
+     * Returns whether, in synchronous mode, the node follows a leader that is itself impaired by a fault. Such a node
+     * need not report why it does not become leader, because the caller has established that the healthy nodes cannot
+     * elect another leader.
+     */
+    private boolean followsTheOnlyCandidate(SimNode node, List<SimNode> living) {
+        return cluster.syncGuarantee().isActive()
+                && cluster.operator().wantsSynchronousMode()
+                && cluster.nodes().stream()
+                        .anyMatch(leader ->
+                                !living.contains(leader) && node.reports("following a leader (" + leader.name() + ")"));
     }
 
     private static boolean couldReplace(SimNode node, PgServer leader) {
@@ -156,12 +195,13 @@ final class Liveness {
     }
 
     /**
-     * The leader's renewals reach the store, but the answers are lost: the store keeps the lease, and the leader believes that it
-     * has ended. TCP closes such a connection within seconds; the simulated network does not.
+     * Returns whether the leader's renewals reach the DCS but the responses are lost. The leader then stops PostgreSQL
+     * while the DCS keeps its lease, so no node can be primary and the liveness check is suspended. Real TCP would
+     * close such a connection within seconds.
      */
     private boolean isHalfCutOff() {
-        int store = cluster.network().store();
-        return cluster.store()
+        int store = cluster.network().dcs();
+        return cluster.dcs()
                 .holder()
                 .map(holder -> cluster.node(holder.node()).index())
                 .filter(leader -> cluster.network().open(leader, store)
@@ -171,8 +211,9 @@ final class Liveness {
 
     private long allowed() {
         long ttl = cluster.operator().longestTtl().toNanos();
-        // While an order stands, only a node that has all of the former leader's WAL may lead within the first ttl.
-        boolean ordered = cluster.store().text(SimCluster.BASE + "/failover").isPresent();
+        // Allow one more ttl while the /failover key exists, because during the first ttl only a node with all of the
+        // former leader's WAL may become leader.
+        boolean ordered = cluster.dcs().text(SimCluster.BASE + "/failover").isPresent();
         return (cluster.faults().mistakes().wipedSince(2 * ttl + 60 * SECOND) ? 2 * ttl : ttl)
                 + (ordered ? ttl : 0)
                 + ROUND_TRIPS * slowRoundTrip()
@@ -180,11 +221,14 @@ final class Liveness {
                 + 10 * SECOND;
     }
 
-    /** A node that still replays its WAL cannot lead or vote yet. That does not excuse the others. */
+    /**
+     * Returns whether the node can take part in an election. A node that is still replaying its WAL cannot, but the
+     * other nodes must elect a leader regardless.
+     */
     private boolean isLiving(SimNode node) {
         return node.agentAnswers()
                 && cluster.network()
-                        .openBothWays(node.index(), cluster.network().store())
+                        .openBothWays(node.index(), cluster.network().dcs())
                 && !node.postgres().diskFull()
                 && !node.postgres().sync.isReplaying()
                 && node.postgres().recoveryNanos == 0

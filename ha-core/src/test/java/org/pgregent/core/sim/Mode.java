@@ -6,14 +6,19 @@ import java.util.SplittableRandom;
 import java.util.stream.Stream;
 import org.pgregent.core.model.SyncSettings;
 
-/** The values of {@code synchronous_mode}, {@code synchronous_mode_strict} and {@code failsafe_mode} with which a cluster begins. */
+/**
+ * The initial values of {@code synchronous_mode}, {@code synchronous_mode_strict} and {@code failsafe_mode} in a
+ * simulated cluster.
+ */
 record Mode(SyncSettings.Mode synchronous, boolean strict, boolean failsafe) {
 
     static final String ANY = "";
     static final String PLAIN = "off,no-failsafe";
 
     /**
-     * @param wanted what the mode must be, such as {@code quorum,strict}; the seed draws whatever these words leave open
+     * Returns a random mode, determined by the seed.
+     *
+     * @param wanted comma-separated constraints, such as {@code quorum,strict}; the other settings are chosen at random
      * @throws IllegalArgumentException if no mode matches
      */
     static Mode draw(long seed, String wanted) {
@@ -45,7 +50,7 @@ record Mode(SyncSettings.Mode synchronous, boolean strict, boolean failsafe) {
                 : List.of(toString().split(",")).contains(word);
     }
 
-    /** The words with which {@link #draw} returns this mode for every seed. */
+    /** Returns this mode in the form that {@link #draw} parses, such as {@code quorum,strict,no-failsafe}. */
     @Override
     public String toString() {
         return synchronous.name().toLowerCase(Locale.ROOT)

@@ -6,15 +6,16 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.Ports;
 
 /**
- * A deliberate mistake in the ports, in the simulated machines, or in the agent's rules. The simulation must find it by the
- * invariant named here; if it does not, that invariant or a fault is missing. Production code has no switch for any of them.
+ * A deliberate bug in the agent's ports (its interfaces to the DCS, PostgreSQL and so on), in the simulated machines,
+ * or in the agent's rules. The simulation must detect it through the named invariant; if it does not, an invariant or a
+ * fault is missing. Production code has no switch for any mutant.
  *
- * @param name for the command line
- * @param invariant the one that must find it in at least one seed; others may find it in other seeds
- * @param mistake in a few words
+ * @param name the name for the {@code --mutant} option
+ * @param invariant the invariant that must detect the bug in at least one seed; others may detect it in other seeds
+ * @param mistake a short description of the bug
  * @param ports wraps the agent's ports
- * @param world changes the machines or the store before the start
- * @param agents replaces the agent
+ * @param world modifies the machines or the DCS before the run
+ * @param agents creates the agent
  */
 record Mutant(
         String name,
@@ -27,7 +28,10 @@ record Mutant(
     static final Mutant NONE =
             new Mutant("none", "", "no mistake", (node, ports) -> ports, cluster -> {}, RealAgent::new);
 
-    /** Without a mistake, every violation counts. */
+    /**
+     * Returns whether the run detected this deliberate bug, that is, violated the expected invariant. For
+     * {@link #NONE}, any violation counts.
+     */
     boolean isFoundIn(Simulation.Result result) {
         return result.violation()
                 .filter(violation ->

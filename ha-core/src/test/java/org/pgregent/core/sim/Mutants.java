@@ -17,8 +17,8 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.core.sim.Branch.Point;
-import org.pgregent.core.sim.Wrappers.OtherDcs;
-import org.pgregent.core.sim.Wrappers.OtherDeadman;
+import org.pgregent.core.sim.Wrappers.ForwardingDcs;
+import org.pgregent.core.sim.Wrappers.ForwardingGuard;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot.Entry;
@@ -31,12 +31,15 @@ final class Mutants {
 
     private Mutants() {}
 
-    /** Ordered as in {@code docs/safety.md}: the guard, the lease, the keys, the election, PostgreSQL, the rules. */
+    /**
+     * Returns all deliberate bugs (mutants) that the simulator must detect, grouped by topic as in
+     * {@code docs/safety.md}.
+     */
     static List<Mutant> all() {
         List<Mutant> all = new ArrayList<>(guard());
         all.addAll(lease());
         all.addAll(keys());
-        all.addAll(sight());
+        all.addAll(observations());
         all.addAll(scripts());
         all.addAll(FailsafeMutants.all());
         all.addAll(plain());
@@ -86,7 +89,7 @@ final class Mutants {
                         "the acknowledgement of the guard is taken for granted",
                         (node, p) -> {
                             node.guard().believed = true;
-                            return Wrappers.with(p, new Wrappers.DeafGuard(p.deadman()));
+                            return Wrappers.with(p, new Wrappers.NeverArmedGuard(p.guard()));
                         }),
                 Mutant.world(
                         "guard-waits-for-the-deadline",
@@ -102,7 +105,7 @@ final class Mutants {
                         "guard-gets-a-longer-deadline",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "the guard is told D + B",
-                        (node, p) -> Wrappers.with(p, new OtherDeadman(p.deadman()) {
+                        (node, p) -> Wrappers.with(p, new ForwardingGuard(p.guard()) {
                             @Override
                             public boolean arm(long deadline, Duration margin, Duration timeout) {
                                 return real.arm(deadline + margin.toNanos() * 2, margin, timeout);
@@ -123,7 +126,7 @@ final class Mutants {
                         "renewal-limited-to-3-s",
                         Invariant.QUIET,
                         "a renewal gets 3 s at most, whatever retry_timeout says",
-                        (node, p) -> Wrappers.with(p, new OtherDcs(p.dcs()) {
+                        (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public boolean renew(Lease lease, Duration timeout) throws DcsException {
                                 return real.renew(lease, Duration.ofMillis(Math.min(3000, timeout.toMillis())));
@@ -135,7 +138,7 @@ final class Mutants {
                         "the lease is counted from the answer, not from before the request",
                         (node, p) -> Wrappers.with(
                                 p,
-                                new Wrappers.OtherClock(
+                                new Wrappers.SuppliedClock(
                                         p.clock(),
                                         () -> p.clock().monotonicNanos()
                                                 + (Wrappers.calledBy("LeaseKeeper", "renew", "granted")
@@ -161,12 +164,12 @@ final class Mutants {
                         "former-lease-ended",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "a restarted agent ends its former lease when it has another ttl than the one wanted now",
-                        cluster -> cluster.store().resumesOnlyTheSameTtl = true),
+                        cluster -> cluster.dcs().resumesOnlyTheSameTtl = true),
                 Mutant.ports(
                         "renewed-without-commit",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "a renewal that nobody confirmed counts",
-                        (node, p) -> Wrappers.with(p, new OtherDcs(p.dcs()) {
+                        (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public boolean renew(Lease lease, Duration timeout) {
                                 try {
@@ -180,7 +183,7 @@ final class Mutants {
                         "leader-key-without-lease",
                         Invariant.ONLY_THE_HOLDER_WRITES,
                         "the leader key does not hang on the lease",
-                        (node, p) -> Wrappers.with(p, new OtherDcs(p.dcs()) {
+                        (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public WriteResult put(
                                     String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
@@ -219,10 +222,10 @@ final class Mutants {
                         "reads-the-past",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
                         "decides on what the store said ten seconds ago",
-                        (node, p) -> Wrappers.with(p, new Wrappers.Past(p))));
+                        (node, p) -> Wrappers.with(p, new Wrappers.StaleDcs(p))));
     }
 
-    private static List<Mutant> sight() {
+    private static List<Mutant> observations() {
         return List.of(
                 Mutant.ports(
                         "elects-on-old-answers",
@@ -254,7 +257,7 @@ final class Mutants {
                         "forgets-the-order",
                         Invariant.ONE_PRIMARY,
                         "a restarted agent does not know that PostgreSQL was asked to promote",
-                        (node, p) -> Wrappers.changing(p, "wasAskedToPromote", (real, args, call) -> false)),
+                        (node, p) -> Wrappers.changing(p, "isPromotionRequested", (real, args, call) -> false)),
                 Mutant.ports(
                         "pause-overlooked",
                         Invariant.PAUSE_PROMOTES_NOBODY,
@@ -280,7 +283,7 @@ final class Mutants {
                         })));
     }
 
-    /** The simplest way to break each of these invariants. */
+    /** Returns deliberate bugs that each violate one invariant in the simplest possible way. */
     private static List<Mutant> plain() {
         return List.of(
                 Mutant.ports(
@@ -327,8 +330,9 @@ final class Mutants {
     }
 
     /**
-     * After a minute without faults no standby receives WAL any more, while the primary writes 2 MB and publishes its position in
-     * {@code status}. Then its machine is down for three leases.
+     * Schedules a failover with badly lagging standbys. After one minute, all standbys are cut off while the primary
+     * writes 2 MB of WAL and publishes its LSN in the /status key. Then the primary's machine is down for three times
+     * the ttl.
      */
     static void leavesItsStandbysBehind(SimCluster cluster) {
         long second = 1_000_000_000L;
@@ -362,11 +366,11 @@ final class Mutants {
                         "waits-for-before-stop",
                         Invariant.AGENT_BEFORE_GUARD,
                         "before_stop holds up a stop that the end of the lease asks for",
-                        (node, p) -> Wrappers.with(p, new Wrappers.Unhurried(p.scripts()))));
+                        (node, p) -> Wrappers.with(p, new Wrappers.NeverAbortedScripts(p.scripts()))));
     }
 
     private static Dcs granting(Dcs dcs, UnaryOperator<Lease> change) {
-        return new OtherDcs(dcs) {
+        return new ForwardingDcs(dcs) {
             @Override
             public Lease grant(Duration ttl, Duration timeout) throws DcsException {
                 return change.apply(real.grant(ttl, timeout));
@@ -375,7 +379,7 @@ final class Mutants {
     }
 
     private static Dcs expecting(Dcs dcs, UnaryOperator<Expect> change) {
-        return new OtherDcs(dcs) {
+        return new ForwardingDcs(dcs) {
             @Override
             public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
                     throws DcsException {
@@ -389,7 +393,10 @@ final class Mutants {
         };
     }
 
-    /** Adds a {@code status} key if the cluster is initialised and has no leader, as if a leader had written it before. */
+    /**
+     * Hides that the DCS lost its data: adds a /status key if the cluster is initialized and has no leader, as if an
+     * earlier leader had written it.
+     */
     private static void neverWiped(Map<String, Entry> all) {
         Entry initialize = all.get(SimCluster.BASE + "/initialize");
         if (initialize != null && !all.containsKey(SimCluster.BASE + "/leader")) {
@@ -398,14 +405,16 @@ final class Mutants {
         }
     }
 
-    /** Shows the member keys without a lease, so that a node cannot tell which members are alive. */
+    /**
+     * Removes the lease from the member keys that the agent reads, so that it cannot determine which members are alive.
+     */
     private static void withoutRecords(Map<String, Entry> all) {
         all.replaceAll((key, entry) -> key.startsWith(SimCluster.BASE + "/members/")
                 ? new Entry(entry.value(), entry.version(), Optional.empty())
                 : entry);
     }
 
-    /** Replaces one value of the configuration. */
+    /** Returns a function that replaces text in the /config key as the agent reads it. */
     private static Consumer<Map<String, Entry>> configured(String real, String shown) {
         return all -> all.computeIfPresent(
                 SimCluster.BASE + "/config",

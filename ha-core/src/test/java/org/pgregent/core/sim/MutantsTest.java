@@ -19,7 +19,10 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
-/** Each of these mistakes must be found by the invariant that forbids it. This shows that the simulation can find errors. */
+/**
+ * Checks that every mutant (a deliberate bug) is detected by its invariant. This shows that the simulation can find
+ * bugs.
+ */
 class MutantsTest {
 
     private static final int SEEDS_MAX = 1500;
@@ -27,13 +30,13 @@ class MutantsTest {
     private static final Path RARE = Path.of("src/test/resources/rare-mutants.txt");
 
     @TestFactory
-    Stream<DynamicTest> isFound() {
+    Stream<DynamicTest> everyMutantIsDetected() {
         return Mutants.all().stream()
-                .filter(mutant -> !SyncStoriesTest.tellsOf(mutant))
+                .filter(mutant -> !SyncScenariosTest.covers(mutant))
                 .map(mutant -> DynamicTest.dynamicTest(mutant.name() + ": " + mutant.mistake(), () -> find(mutant)));
     }
 
-    /** The mode in which the mistake matters. */
+    /** Returns the synchronous and failsafe settings under which this deliberate bug has an effect. */
     private static String modeFor(Mutant mutant) {
         return switch (mutant.name()) {
             case "sync-map" -> "synchronous,failsafe";
@@ -48,7 +51,10 @@ class MutantsTest {
         };
     }
 
-    /** The first seed and the faults, if the mutant is listed as rare. */
+    /**
+     * Returns the first seed to try and the faults to inject for a deliberate bug that few seeds expose. Returns an
+     * empty list if {@code rare-mutants.txt} does not list the bug.
+     */
     private static List<String> hints(Mutant mutant) throws IOException {
         return Files.readAllLines(RARE).stream()
                 .filter(line -> line.startsWith(mutant.name() + " "))
@@ -59,7 +65,8 @@ class MutantsTest {
     private static Simulation simulation(Mutant mutant, List<String> hints, long seed) {
         Simulation simulation = SimulationTest.of(seed).mode(modeFor(mutant)).with(mutant);
         Set<Fault> faults = hints.stream().skip(1).map(Fault::valueOf).collect(Collectors.toSet());
-        // A missing primary counts only after a time without faults.
+        // A missing primary is reported only after a period without faults, so inject faults less often for bugs that
+        // prevent an election.
         boolean needsPeace =
                 Set.of(Invariant.LEADER_IN_TIME, Invariant.SYNC_ELECTS).contains(mutant.invariant());
         return faults.isEmpty()
@@ -86,9 +93,12 @@ class MutantsTest {
                 mutant.name(), mutant.invariant(), found.get().seed());
     }
 
-    /** Every name of an invariant is a constant of {@link Invariant}. */
+    /**
+     * Each invariant needs a deliberate bug that violates it, to show that its check works. The invariants are found by
+     * reflection, as the String constants of {@link Invariant}.
+     */
     @Test
-    void breakEveryInvariant() throws IllegalAccessException {
+    void everyInvariantHasAMutant() throws IllegalAccessException {
         TreeSet<String> invariants = new TreeSet<>();
         for (Field field : Invariant.class.getDeclaredFields()) {
             if (Modifier.isStatic(field.getModifiers()) && field.getType().equals(String.class)) {
@@ -101,7 +111,7 @@ class MutantsTest {
     }
 
     @Test
-    void haveDifferentNames() {
+    void mutantNamesAreUnique() {
         assertThat(new HashSet<>(Mutants.names()))
                 .hasSameSizeAs(Mutants.names())
                 .hasSizeGreaterThanOrEqualTo(12);

@@ -8,9 +8,10 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * An operator with the command-line tool. They pause at any moment, but resume as the manual says: when every agent is up and
- * reaches the store and the others. Otherwise an unreachable primary could go on without an armed guard, while the others hear
- * that the pause has ended and promote one of them.
+ * Simulates an operator who uses the command-line tool. The operator pauses the cluster at any time, but resumes it
+ * only as the manual advises: when every agent is up and reaches the DCS and the other members. Otherwise an
+ * unreachable primary could stay in maintenance mode, where nothing stops it when its lease expires, while the other
+ * members promote a standby.
  */
 final class Operator {
 
@@ -21,24 +22,27 @@ final class Operator {
     private boolean paused;
     private long changedAt = -1000 * SECOND;
     private long longestTtl;
-    private boolean wantsLaterMode;
+    private boolean unsupportedFeatureEnabled;
 
     Operator(SimCluster cluster) {
         this.cluster = cluster;
         this.longestTtl = cluster.setup().ttl().toSeconds();
     }
 
-    /** The longest ttl that was ever set. A lease that is still valid may have been granted with it. */
+    /**
+     * Returns the longest ttl that was ever configured. A lease that is still valid may have been granted with that
+     * ttl.
+     */
     Duration longestTtl() {
         return Duration.ofSeconds(longestTtl);
     }
 
-    /** In pause, or so shortly after it that some agents may not know yet that it has ended. */
+    /** Returns whether the cluster is paused, or was resumed so recently that some agents may not have noticed. */
     boolean isPaused() {
         return paused || cluster.scheduler().now() - changedAt < settleNanos();
     }
 
-    /** In pause for so long that every agent that reaches the store knows. */
+    /** Returns whether the cluster has been paused for so long that every agent that reaches the DCS has noticed. */
     boolean isPausedForAll() {
         return paused
                 && cluster.scheduler().now() - changedAt > cluster.setup().ttl().toNanos() * 2;
@@ -48,7 +52,7 @@ final class Operator {
         return isPaused();
     }
 
-    boolean saysPaused() {
+    boolean isPauseSet() {
         return paused;
     }
 
@@ -60,14 +64,14 @@ final class Operator {
         return !paused && write(true);
     }
 
-    /** Ends all faults, waits, resumes, and waits again until every agent knows. */
+    /** Clears all faults, waits, resumes the cluster, and runs {@code then} once every agent has had time to notice. */
     void resumeCarefully(Runnable then) {
         if (!paused) {
             then.run();
             return;
         }
         cluster.faults().suspend();
-        cluster.faults().healWorld();
+        cluster.faults().healAll();
         cluster.scheduler().after(settleNanos() + 10 * SECOND, () -> {
             write(false);
             cluster.scheduler().after(settleNanos(), then);
@@ -75,10 +79,11 @@ final class Operator {
     }
 
     /**
-     * Two nodes may both have run initdb for this cluster, one of them while the other's machine was down. The node that lost
-     * refuses to use its data folder and logs that. An operator then empties the folder.
+     * Empties the data directories that belong to another cluster. Two nodes may both have run initdb, one while the
+     * other's machine was down. The node that lost the bootstrap refuses to use its data directory and logs that, so an
+     * operator has to empty it.
      */
-    void emptiesForeignFolders() {
+    void emptyForeignDataDirectories() {
         for (SimNode node : cluster.nodes()) {
             PgServer pg = node.postgres();
             if (cluster.ledger().hadLeader()
@@ -100,7 +105,7 @@ final class Operator {
 
     boolean wantsSynchronousMode() {
         return cluster.setup().isSynchronous()
-                && cluster.store()
+                && cluster.dcs()
                         .text(CONFIG)
                         .filter(text -> !text.contains("\"synchronous_mode\":\"off\""))
                         .isPresent();
@@ -121,7 +126,7 @@ final class Operator {
         }
     }
 
-    boolean laterMode(boolean on) {
+    boolean setUnsupportedFeature(boolean on) {
         boolean written = edit(all -> {
             ObjectNode slots = (ObjectNode) all.get("slots");
             slots.remove("changes");
@@ -131,31 +136,32 @@ final class Operator {
         });
         if (written) {
             cluster.trace().add("person", "a permanent logical slot: " + on);
-            wantsLaterMode = on;
+            unsupportedFeatureEnabled = on;
         }
         return written;
     }
 
     /**
-     * Removes the mode as soon as the store accepts writes. If the store has lost the configuration, the operator writes a new
-     * one with {@code PUT /config}, because no node may lead and write it.
+     * Removes the unsupported permanent logical slot from the /config key, retrying until the DCS accepts writes. If
+     * the DCS has lost the /config key, the operator first recreates it. Normally the leader would do that, but no node
+     * may become leader while the slot is configured.
      */
-    void endsLaterMode() {
-        if (wantsLaterMode
-                && cluster.store().text(CONFIG).isEmpty()
-                && !cluster.store().isOut()
-                && !cluster.store().isElecting()) {
+    void removeUnsupportedFeature() {
+        if (unsupportedFeatureEnabled
+                && cluster.dcs().text(CONFIG).isEmpty()
+                && !cluster.dcs().isOut()
+                && !cluster.dcs().isElecting()) {
             writeInitialConfiguration();
         }
-        if (wantsLaterMode && !laterMode(false)) {
-            cluster.scheduler().after(SECOND, this::endsLaterMode);
+        if (unsupportedFeatureEnabled && !setUnsupportedFeature(false)) {
+            cluster.scheduler().after(SECOND, this::removeUnsupportedFeature);
         }
     }
 
     private void writeInitialConfiguration() {
         try {
             String initial = JSON.writeValueAsString(cluster.setup().dynamicConfiguration());
-            cluster.store().operatorWrites(CONFIG, initial);
+            cluster.dcs().operatorWrites(CONFIG, initial);
         } catch (JsonProcessingException broken) {
             throw new IllegalStateException(broken);
         }
@@ -175,14 +181,14 @@ final class Operator {
     }
 
     private boolean edit(Consumer<ObjectNode> change) {
-        Optional<String> config = cluster.store().text(CONFIG);
-        if (config.isEmpty() || cluster.store().isOut() || cluster.store().isElecting()) {
+        Optional<String> config = cluster.dcs().text(CONFIG);
+        if (config.isEmpty() || cluster.dcs().isOut() || cluster.dcs().isElecting()) {
             return false;
         }
         try {
             ObjectNode all = (ObjectNode) JSON.readTree(config.get());
             change.accept(all);
-            cluster.store().operatorWrites(CONFIG, JSON.writeValueAsString(all));
+            cluster.dcs().operatorWrites(CONFIG, JSON.writeValueAsString(all));
             return true;
         } catch (JsonProcessingException broken) {
             throw new IllegalStateException("the configuration in the store is not JSON: " + config.get(), broken);

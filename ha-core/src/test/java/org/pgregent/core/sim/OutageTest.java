@@ -8,14 +8,15 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.sim.Branch.Point;
 
-/** All connections between the nodes and to the store are cut for longer than a lease, and the leader writes on for a while. */
+/** Tests DCS and network outages that last longer than the ttl, so that the primary must stop. */
 class OutageTest {
 
     private static final long SECOND = 1_000_000_000L;
 
     /**
-     * One pass sees that PostgreSQL is down while the task that stops it still runs. The next pass disarms the guard, and must not
-     * wait a retry_timeout for the silent store first.
+     * Once the agent has stopped PostgreSQL during a DCS outage, it must cancel the guard's deadline at once, or the
+     * hardware watchdog resets the machine. In particular, it must not first wait {@code retry_timeout} for the DCS.
+     * Here the stop task returns 2 s after PostgreSQL has exited, so the cancellation falls into a later HA cycle.
      */
     @Test
     void theGuardIsDisarmedBeforeTheWatchdogResetsTheMachine() {
@@ -24,7 +25,7 @@ class OutageTest {
                 "",
                 "a stop returns late",
                 (node, ports) -> Wrappers.changing(ports, "stop", (real, args, call) -> {
-                    // A shutdown that waits for the archiver is another situation.
+                    // Exclude shutdowns that wait for the archiver, which this test does not cover.
                     node.postgres().archiverIsIdle = true;
                     Object result = call.call();
                     node.cluster().scheduler().current().sleep(2 * SECOND);
@@ -38,7 +39,7 @@ class OutageTest {
             SimNode leader = cluster.primary().orElseThrow();
 
             cluster.nodes().forEach(node -> cluster.network()
-                    .cut(node.index(), cluster.network().store(), 200 * SECOND));
+                    .cut(node.index(), cluster.network().dcs(), 200 * SECOND));
             cluster.scheduler().runUntil(150 * SECOND);
 
             assertThat(cluster.primary()).isEmpty();
@@ -49,17 +50,17 @@ class OutageTest {
     }
 
     /**
-     * The first node that reaches the store again sees no other members. It must not lead before it has asked the node with more
-     * WAL.
+     * After a total network outage, the first node that reaches the DCS again sees no other member keys. It must not
+     * become leader before it has queried the former primary, which has more WAL.
      */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20})
-    void whatTheLeaderWroteAloneIsThereAfterwards(long seed) {
+    void unreplicatedCommitsSurviveTheOutage(long seed) {
         SimCluster cluster = new SimCluster(Setup.quiet(seed, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
         try {
             cluster.begin();
             cluster.scheduler().runUntil(120 * SECOND);
-            assertThat(cluster.missing()).isEmpty();
+            assertThat(cluster.healthProblem()).isEmpty();
             Point before = cluster.ledger().lastAcknowledged().orElseThrow();
 
             long end = (180 + seed) * SECOND;
@@ -69,8 +70,8 @@ class OutageTest {
                     cluster.network().cut(one, other, end);
                 }
             }
-            // The leader is the last to notice that the store is back, and the standbys try to stream only every few
-            // seconds.
+            // Give the standbys a head start: they notice first that the DCS is back. Also clear their upstream,
+            // because real standbys retry streaming only every few seconds and would not catch up at once.
             SimNode leader = cluster.primary().orElseThrow();
             cluster.nodes().stream().filter(n -> n != leader).forEach(n -> n.postgres().upstream = Optional.empty());
             cluster.scheduler().at(end + 1, () -> cluster.nodes().stream()

@@ -9,8 +9,8 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.sim.Branch.Point;
 
 /**
- * A data folder and its postmaster. They run independently of the agent: PostgreSQL goes on if the agent is gone, and every
- * command takes time.
+ * A simulated data directory and its postmaster. PostgreSQL keeps running when the agent exits, and every command takes
+ * simulated time.
  */
 final class PgServer {
 
@@ -18,7 +18,7 @@ final class PgServer {
         STOPPED,
         STARTING,
         RUNNING,
-        /** Told to stop; clients are cut, unless {@link #stubborn}. */
+        /** A shutdown is in progress. Clients are disconnected, unless {@link #servesWhileStopping} is set. */
         STOPPING
     }
 
@@ -30,10 +30,10 @@ final class PgServer {
     private final Scheduler scheduler;
 
     final PgSync sync;
-    DataDir folder = DataDir.EMPTY;
+    DataDir dataDir = DataDir.EMPTY;
 
-    /** The agent's note in its state folder; it survives the loss of the data folder. */
-    Optional<String> noted = Optional.empty();
+    /** The cluster identity that the agent saved in its state directory. It survives the loss of the data directory. */
+    Optional<String> recordedCluster = Optional.empty();
 
     Optional<String> systemId = Optional.empty();
     Point wal;
@@ -44,14 +44,14 @@ final class PgServer {
     Optional<Role> role = Optional.empty();
     Optional<Upstream> upstream = Optional.empty();
     boolean streaming;
-    boolean stubborn;
+    boolean servesWhileStopping;
 
-    /** Mutant: PostgreSQL looks stopped as soon as it was told to stop. */
+    /** Enables a deliberate bug: PostgreSQL is reported as stopped as soon as the shutdown was requested. */
     boolean looksStoppedTooEarly;
 
     boolean promoting;
     long postmaster;
-    /** The postmaster that has received SIGKILL last. */
+    /** The value of {@link #postmaster} when the guard last sent SIGKILL. That postmaster accepts no more writes. */
     long killedPostmaster = -1;
 
     long startedAt;
@@ -63,36 +63,41 @@ final class PgServer {
 
     long unreadableUntil;
 
-    /** Until then PostgreSQL does not answer the agent's queries. */
+    /** The time until which PostgreSQL does not answer the agent's queries. */
     long silentUntil;
 
-    /** How long the next crash recovery takes, at least. One that is interrupted begins again. */
+    /** The minimum duration of the next crash recovery. An interrupted recovery starts from the beginning. */
     long recoveryNanos;
 
-    /** This standby has replayed its WAL and streams, but accepts no connections: see {@link Fault#SUBTRANSACTIONS}. */
+    /**
+     * Whether this standby has replayed its WAL and streams, but accepts no connections because it lacks a snapshot of
+     * the running transactions. See {@link Fault#SUBTRANSACTIONS}.
+     */
     private boolean awaitsSnapshot;
 
-    /** A crashed primary was started as a standby without an upstream. */
+    /** Whether this server is a crashed primary that was started as a standby without an upstream. */
     boolean startedAloneAfterCrash;
 
-    /** Until then PostgreSQL rejects the agent's login. */
+    /** The time until which the agent's authentication fails. */
     long rejectsUntil;
 
-    /** Whether the agent can open a replication connection meanwhile. */
+    /** Whether the agent can still open a replication connection while its normal connections are rejected. */
     boolean admitsReplication;
 
-    /** Until then every checkpoint fails, as after the loss of a tablespace. */
+    /** The time until which every checkpoint fails, as it does after the loss of a tablespace. */
     long checkpointsFailUntil;
 
-    /** How long a promotion has to replay WAL, at least. */
+    /** The minimum time that a promotion spends replaying WAL. */
     long backlogNanos;
 
-    /** Replay makes no progress: in some promotions by chance, in all if {@link #hangs}. */
-    boolean standsStill;
+    /**
+     * Whether WAL replay is stalled during the promotion. This happens at random, or always if {@link #hangs} is set.
+     */
+    boolean replayStalled;
 
     boolean hangs;
 
-    /** The PostgreSQL processes wait for the disk for ever: they answer nothing and survive SIGKILL. */
+    /** Whether the PostgreSQL processes hang in disk I/O. They then answer no queries and survive SIGKILL. */
     boolean hasDeadDisk;
 
     private boolean killedOnDeadDisk;
@@ -101,8 +106,8 @@ final class PgServer {
     long writesFilesNanos;
 
     /**
-     * {@code max_connections} was raised on the primary, and this standby has not replayed that record yet. If it is promoted, it
-     * ends when it comes to the record.
+     * Whether {@code max_connections} was raised on the primary and this standby has not replayed that WAL record yet.
+     * If it is promoted, it exits when it reaches the record.
      */
     boolean hasTooFewConnections;
 
@@ -114,7 +119,7 @@ final class PgServer {
     final TreeMap<String, Long> connected = new TreeMap<>();
     Runnable exitHint = () -> {};
     private long checkpointTimeline;
-    private boolean inOrder;
+    private boolean cleanShutdown;
     private long epoch;
 
     PgServer(SimNode node) {
@@ -137,7 +142,9 @@ final class PgServer {
     }
 
     /**
-     * In half of the cases the standby replays the record before any promotion. Replay then pauses until PostgreSQL is restarted.
+     * Simulates, at random, that {@code max_connections} was raised on the primary above this standby's value. In half
+     * of those cases the standby reaches that WAL record within 20 s and pauses replay until PostgreSQL is restarted.
+     * Otherwise it reaches the record only during a promotion.
      */
     void getsTooFewConnections(SplittableRandom chance) {
         hasTooFewConnections = chance.nextBoolean();
@@ -158,12 +165,12 @@ final class PgServer {
                 && rejectsUntil > scheduler.now();
     }
 
-    /** The agent learns role, timeline and position. */
+    /** Returns whether the agent can query the role, timeline and WAL position. */
     boolean reportsPosition() {
         return state == State.RUNNING && (!isSilent() || rejectsAgent() && admitsReplication);
     }
 
-    /** A standby has confirmed that it has all WAL up to {@code lsn}. */
+    /** Records that a standby has confirmed all WAL up to {@code lsn}. */
     void confirmed(String standby, long lsn) {
         connected.put(standby, lsn);
         slots.replace(standby, lsn);
@@ -171,15 +178,18 @@ final class PgServer {
 
     boolean acceptsWrites() {
         return role.equals(Optional.of(Role.PRIMARY))
-                && (state == State.RUNNING || (state == State.STOPPING && stubborn))
+                && (state == State.RUNNING || (state == State.STOPPING && servesWhileStopping))
                 && !hasDeadDisk
                 && killedPostmaster != postmaster
                 && !node.isFrozen();
     }
 
-    /** In a fast shutdown, a primary goes on sending WAL until all connected standbys have received everything. */
-    boolean sendsToTheEnd() {
-        return state == State.STOPPING && inOrder && role.equals(Optional.of(Role.PRIMARY));
+    /**
+     * Returns whether this is a primary in a fast shutdown, which keeps sending WAL until all connected standbys have
+     * received it.
+     */
+    boolean sendsRemainingWal() {
+        return state == State.STOPPING && cleanShutdown && role.equals(Optional.of(Role.PRIMARY));
     }
 
     boolean isReplica() {
@@ -194,7 +204,7 @@ final class PgServer {
         return isReplica() || awaitsSnapshot();
     }
 
-    /** This primary runs a transaction with many subtransactions. */
+    /** Runs a transaction with more than 64 subtransactions on this primary for the given time. */
     void overflowsFor(long nanos) {
         Branch branch = wal.branch();
         cluster.replication().setOverflowed(wal, true);
@@ -205,12 +215,15 @@ final class PgServer {
         });
     }
 
-    /** PostgreSQL is primary, or will be without any further command. */
+    /** Returns whether PostgreSQL is a primary or will become one without a further command. */
     boolean isPrimaryOrBecoming() {
         return isAlive() && (promoting || !standbySignal);
     }
 
-    /** Whether pg_control shows the present timeline. After a promotion it does so only from the next checkpoint on. */
+    /**
+     * Returns whether pg_control shows the current timeline. After a promotion, pg_control shows the old timeline until
+     * the next checkpoint.
+     */
     boolean isCheckpointed() {
         return checkpointTimeline == wal.branch().timeline();
     }
@@ -224,7 +237,7 @@ final class PgServer {
     }
 
     void initialized(String newSystemId) {
-        folder = DataDir.PRESENT;
+        dataDir = DataDir.PRESENT;
         systemId = Optional.of(newSystemId);
         wal = new Point(cluster.newBranch(1, null, 0), 0x1000000L);
         timelineSeen = 1;
@@ -234,9 +247,9 @@ final class PgServer {
         slots.clear();
     }
 
-    /** Makes the folder a copy of the source's, to be started as its standby. */
+    /** Makes the data directory a copy of the source's, ready to be started as a standby. */
     void copied(PgServer source, String controlState) {
-        folder = DataDir.PRESENT;
+        dataDir = DataDir.PRESENT;
         systemId = source.systemId;
         wal = source.wal;
         timelineSeen = source.timelineSeen;
@@ -247,7 +260,7 @@ final class PgServer {
     }
 
     void emptied() {
-        folder = DataDir.EMPTY;
+        dataDir = DataDir.EMPTY;
         systemId = Optional.empty();
         wal = null;
         control = "";
@@ -256,7 +269,7 @@ final class PgServer {
         slots.clear();
     }
 
-    /** pg_ctl start; false if the postmaster ends at once. */
+    /** Simulates {@code pg_ctl start}. Returns false if the postmaster exits immediately. */
     boolean start(boolean asPrimary, Optional<Upstream> from) {
         startedAloneAfterCrash = !standbySignal
                 && !control.startsWith("shut down")
@@ -275,7 +288,7 @@ final class PgServer {
         awaitsSnapshot = false;
         role = Optional.empty();
         promoting = false;
-        stubborn = false;
+        servesWhileStopping = false;
         hasTooFewConnections &= !replayPaused;
         replayPaused = false;
         postmaster++;
@@ -339,21 +352,24 @@ final class PgServer {
         return Math.max(timelineSeen, wal.branch().timeline()) + 1;
     }
 
-    /** pg_promote: once asked, it happens unless the postmaster ends before. */
-    /** @param next the new timeline's number, unless this server has already seen it */
+    /**
+     * Simulates {@code pg_promote()}. Once requested, the promotion completes unless the postmaster exits first.
+     *
+     * @param next the number of the new timeline; a higher one is used if this server already knows that number
+     */
     void promote(long next) {
         if (promoting) {
             return;
         }
         promoting = true;
-        // A standby that is far behind replays all WAL first, which may take minutes and cannot be interrupted. In some
-        // cases replay hangs.
+        // Simulate a slow promotion: a standby that is far behind first replays all WAL, which may take minutes and
+        // cannot be interrupted. A third of the slow promotions make no replay progress at all.
         boolean slowly = slowPromoteUntil > scheduler.now();
-        standsStill = hangs || slowly && cluster.chance().nextInt(3) == 0;
+        replayStalled = hangs || slowly && cluster.chance().nextInt(3) == 0;
         long slow = Math.max(backlogNanos, slowly ? cluster.chance().nextLong(120_000 * MILLI) : 0);
         cluster.trace().add(node.name(), "postgres: promotion asked for at " + wal);
-        cluster.ledger().promotionAsked(node, Math.max(next, nextTimeline()));
-        cluster.faults().strikes().promotionBegins(node, slow);
+        cluster.ledger().promotionRequested(node, Math.max(next, nextTimeline()));
+        cluster.faults().callFaults().promotionBegins(node, slow);
         if (slow > 0) {
             cluster.liveness().troubledUntil(scheduler.now() + slow);
         }
@@ -381,7 +397,7 @@ final class PgServer {
         });
     }
 
-    /** pg_ctl stop, in one of its two modes. */
+    /** Simulates {@code pg_ctl stop} in fast or immediate mode. */
     void stop(boolean fast) {
         boolean slow = slowUntil > scheduler.now() && node.guard().isAlive();
         boolean wasRunning = state == State.RUNNING;
@@ -392,8 +408,8 @@ final class PgServer {
         if (state == State.STOPPING && fast) {
             return;
         }
-        inOrder = fast && wasRunning;
-        stubborn = slow && role.isPresent() && !control.equals("shut down");
+        cleanShutdown = fast && wasRunning;
+        servesWhileStopping = slow && role.isPresent() && !control.equals("shut down");
         state = State.STOPPING;
         epoch++;
         promoting = false;
@@ -419,10 +435,11 @@ final class PgServer {
     }
 
     /**
-     * The shutdown checkpoint is written and sent, pg_control says "shut down", but the postmaster still waits for the archiver.
+     * Simulates the last phase of a shutdown: the shutdown checkpoint is written and sent and pg_control shows "shut
+     * down", but the postmaster still waits for the archiver.
      */
     private void archive() {
-        stubborn = false;
+        servesWhileStopping = false;
         writeShutdownCheckpoint();
         cluster.trace().add(node.name(), "postgres: shut down at " + wal + ", but still archiving");
         long archiving = cluster.chance().nextLong(10_000 * MILLI);
@@ -430,7 +447,7 @@ final class PgServer {
         later(archiving, () -> ended(false, "archived all"));
     }
 
-    /** Ends PostgreSQL at once: SIGKILL, a crash, or the end of the machine. */
+    /** Terminates PostgreSQL immediately, as SIGKILL, a crash or a power failure does. */
     void kill(String why) {
         killedOnDeadDisk = hasDeadDisk;
         if (isAlive() && !hasDeadDisk) {
@@ -438,7 +455,7 @@ final class PgServer {
         }
     }
 
-    /** Processes that were killed while the disk hung end before they do anything else. */
+    /** Makes the disk respond again. Processes that were killed while it hung exit immediately. */
     void diskIsBack() {
         hasDeadDisk = false;
         if (killedOnDeadDisk) {
@@ -454,14 +471,17 @@ final class PgServer {
         state = State.STOPPED;
         role = Optional.empty();
         streaming = false;
-        stubborn = false;
+        servesWhileStopping = false;
         promoting = false;
         connected.clear();
         epoch++;
         node.postmasterEnded(exitHint);
     }
 
-    /** A primary's clean shutdown waits until the connected standbys have received all WAL, including the shutdown checkpoint. */
+    /**
+     * Completes a clean shutdown and updates pg_control. A primary first writes its shutdown checkpoint and sends all
+     * WAL to the connected standbys.
+     */
     private void writeShutdownCheckpoint() {
         if (role.equals(Optional.of(Role.PRIMARY))) {
             cluster.replication().setOverflowed(wal, false);
@@ -474,7 +494,10 @@ final class PgServer {
         }
     }
 
-    /** Crash recovery in single-user mode leaves a clean folder that is one record longer. */
+    /**
+     * Simulates crash recovery in single-user mode, which appends one WAL record and leaves the data directory cleanly
+     * shut down.
+     */
     void recovered() {
         endRecovery();
         wal = new Point(cluster.newBranch(wal.branch().timeline(), wal.branch(), wal.lsn()), wal.lsn() + RECORD_BYTES);
@@ -482,7 +505,7 @@ final class PgServer {
         control = "shut down";
     }
 
-    /** A client's commit; true if it was written. */
+    /** Simulates a client's commit. Returns whether it was written to the WAL. */
     boolean commit() {
         if (!acceptsWrites() || sync.clientsHeld) {
             return false;

@@ -13,7 +13,10 @@ import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncState.Sender;
 
-/** Synchronous replication in one simulated PostgreSQL: the names, which are in force later than SHOW says, and slow standbys. */
+/**
+ * Simulates synchronous replication in one PostgreSQL server, including slow standbys and changes of
+ * {@code synchronous_standby_names} that take effect later than SHOW reports them.
+ */
 final class PgSync {
 
     private static final long MILLI = 1_000_000L;
@@ -21,7 +24,7 @@ final class PgSync {
 
     private static final long WAL_SENDER_TIMEOUT = 60_000 * MILLI;
 
-    /** The last answer of a standby. */
+    /** The most recent status reply of a standby. */
     private record Reply(long lsn, long at) {}
 
     private record Former(StandbyNames names, long until) {}
@@ -33,34 +36,45 @@ final class PgSync {
     private final TreeMap<String, Reply> replies = new TreeMap<>();
     private int lastPid;
 
-    /** The drawn network faults reset this server's connections, as some firewalls do, instead of dropping their packets. */
+    /**
+     * Whether random network faults reset this server's connections, as some firewalls do, instead of dropping packets.
+     */
     private final boolean seesResets;
 
     StandbyNames inFile = StandbyNames.NONE;
     private StandbyNames shown = StandbyNames.NONE;
     boolean clientsHeld;
-    boolean freshCopy;
+    boolean newClone;
 
-    /** Mutant: write_lsn stands in the place of flush_lsn. */
+    /** Enables a deliberate bug: pg_stat_replication reports write_lsn in place of flush_lsn. */
     boolean showsWritten;
 
-    /** The name of a connection that is no member and confirms everything. */
+    /**
+     * The application_name of a replication connection that belongs to no member and confirms all WAL, such as
+     * pg_receivewal.
+     */
     Optional<String> foreign = Optional.empty();
 
-    /** When the agent last ended a foreign connection of each name. */
+    /** The time at which the agent last terminated a non-member's replication connection, by application_name. */
     final TreeMap<String, Long> foreignEndedAt = new TreeMap<>();
 
-    /** Until then this standby writes the WAL that it gets, and flushes little of it. */
+    /** The time until which this standby is slow: it writes the WAL that it receives but flushes little of it. */
     long slowUntil;
 
     long replaysUntil;
 
-    /** restore_command takes seconds to fail, so only an attempt to stream shows that replay has ended. */
+    /**
+     * Whether restore_command takes seconds to fail. The agent then learns that this standby has replayed all local WAL
+     * only when the standby tries to stream.
+     */
     private final boolean restoresSlowly;
 
     private boolean triedToStream;
 
-    /** Mutant: a standby without an upstream gets no primary_conninfo. */
+    /**
+     * Enables a deliberate bug: a standby without an upstream gets no placeholder primary_conninfo. It then never tries
+     * to stream, and so reports no receive position in a leader election.
+     */
     boolean omitsConninfo;
 
     PgSync(SimNode node) {
@@ -74,7 +88,7 @@ final class PgSync {
         return node.cluster().scheduler().now();
     }
 
-    /** As the adapter writes postgresql.conf. */
+    /** Simulates how the real PostgreSQL adapter writes {@code synchronous_standby_names} to postgresql.conf. */
     void write(PostgresSettings settings, boolean standby) {
         triedToStream |= settings.votes(new NodeName(node.name())) && !omitsConninfo;
         inFile = settings.synchronous()
@@ -108,14 +122,21 @@ final class PgSync {
         }
     }
 
-    /** Only the checkpointer knows of empty names, and only WAL senders know of others. */
+    /**
+     * Returns whether {@code names} is the only value of {@code synchronous_standby_names} still in effect after a
+     * reload. A previous empty value lasts until the checkpointer has reloaded, and is considered only if
+     * {@code checkpointerToo} is set.
+     */
     boolean usesOnly(StandbyNames names, boolean checkpointerToo) {
         former.removeIf(old -> old.until() <= now());
         return shown.equals(names)
                 && former.stream().allMatch(old -> old.names().isEmpty() && !checkpointerToo);
     }
 
-    /** Up to where commits are acknowledged by any names that a process still uses. */
+    /**
+     * Returns the highest LSN up to which commits are acknowledged under any value of {@code synchronous_standby_names}
+     * that a server process still uses.
+     */
     long acknowledged() {
         former.removeIf(old -> old.until() <= now());
         long most = acknowledged(shown);
@@ -139,9 +160,12 @@ final class PgSync {
         return flushed[flushed.length - names.count()];
     }
 
-    /** How far this standby gets in one turn. */
+    /**
+     * Returns the WAL position that this standby has flushed after one replication step: {@code offered}, the position
+     * up to which WAL is available to it, or less while the standby is slow.
+     */
     Branch.Point flushes(Branch.Point offered, boolean streamed) {
-        if (node.cluster().promise().isActive()
+        if (node.cluster().syncGuarantee().isActive()
                 && node.cluster().faults().isOn()
                 && chance.nextInt(streamed ? 100 : 3) == 0) {
             slowUntil = now() + chance.nextLong(10_000 * MILLI);
@@ -155,10 +179,13 @@ final class PgSync {
         return offered.backTo(Math.min(offered.lsn(), node.postgres().wal.lsn() + more));
     }
 
-    /** After a start, a standby tells less WAL than it has until it has replayed all. */
+    /**
+     * Returns whether this standby is still replaying its local WAL after a start. Until it has finished, it reports
+     * less WAL than it has.
+     */
     boolean isReplaying() {
         return replaysUntil > now()
-                && node.cluster().promise().isActive()
+                && node.cluster().syncGuarantee().isActive()
                 && node.postgres().isReplica();
     }
 
@@ -167,7 +194,7 @@ final class PgSync {
         return isReplaying() || restoresSlowly && !triedToStream && pg.upstream.isEmpty() && pg.isReplica();
     }
 
-    Lsn toldPosition() {
+    Lsn reportedPosition() {
         Branch.Point end = node.postgres().wal;
         return new Lsn(isReplaying() ? end.branch().start() + 1 : end.lsn());
     }
@@ -176,7 +203,10 @@ final class PgSync {
         pids.put(standby, ++lastPid);
     }
 
-    /** A connection that is cut, or whose standby is frozen, is shown as streaming until it times out. Others are closed at once. */
+    /**
+     * Updates the rows of pg_stat_replication. A connection that is cut, or whose standby is frozen, is shown as
+     * streaming until {@code wal_sender_timeout}. Other lost connections disappear immediately.
+     */
     void noteReplies() {
         SimCluster cluster = node.cluster();
         replies.entrySet().removeIf(reply -> {
@@ -188,7 +218,7 @@ final class PgSync {
         node.postgres().connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));
     }
 
-    void end(List<Integer> senders) {
+    void terminateSenders(List<Integer> senders) {
         foreign.ifPresent(name -> foreignEndedAt.put(name, now()));
         foreign = foreign.filter(name -> !senders.contains(FOREIGN_PID));
     }
@@ -212,7 +242,7 @@ final class PgSync {
                 senders,
                 waiting,
                 clientsHeld,
-                freshCopy,
+                newClone,
                 seemsToReplay() || pg.rejectsAgent() && pg.isReplica());
     }
 }

@@ -20,7 +20,7 @@ import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.sim.PgServer.State;
 
-/** Makes the agent's view of a simulated PostgreSQL. */
+/** Builds the {@link PostgresView} that the agent observes of a simulated PostgreSQL server. */
 final class PgViews {
 
     private PgViews() {}
@@ -33,7 +33,7 @@ final class PgViews {
         boolean seen = pg.isAlive() && !(pg.looksStoppedTooEarly && pg.state == State.STOPPING);
         Process process = running ? Process.RUNNING : seen ? Process.STARTING : Process.STOPPED;
         return new PostgresView(
-                pg.isUnreadable() ? DataDir.INACCESSIBLE : pg.folder,
+                pg.isUnreadable() ? DataDir.INACCESSIBLE : pg.dataDir,
                 process,
                 answers
                         ? Probe.ANSWERED
@@ -59,18 +59,18 @@ final class PgViews {
     }
 
     private static Wal wal(PgServer pg) {
-        Lsn lsn = pg.sync.toldPosition();
+        Lsn lsn = pg.sync.reportedPosition();
         Timeline timeline = new Timeline(pg.wal.branch().timeline());
         if (pg.role.equals(Optional.of(Role.PRIMARY))) {
             return Wal.ofPrimary(lsn, timeline);
         }
         Wal wal = Wal.ofReplica(lsn, lsn, timeline);
-        return pg.replayPaused ? wal.withShortage(Optional.of("max_connections = 200, here 100")) : wal;
+        return pg.replayPaused ? wal.withInsufficientSettings(Optional.of("max_connections = 200, here 100")) : wal;
     }
 
     private static Optional<Control> control(SimNode node) {
         PgServer pg = node.postgres();
-        if (pg.folder != DataDir.PRESENT || pg.isUnreadable()) {
+        if (pg.dataDir != DataDir.PRESENT || pg.isUnreadable()) {
             return Optional.empty();
         }
         boolean standby = pg.control.endsWith("recovery") && !pg.control.equals("in crash recovery");

@@ -6,24 +6,24 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.sim.Branch.Point;
 
-/** All database machines lose power; the store does not. */
+/** All database machines lose power, while the DCS keeps running. */
 class PowerCutTest {
 
     private static final long SECOND = 1_000_000_000L;
 
     /**
-     * When the machines are up again, all leases have ended, and the former leader's machine is the last to boot. The others must
-     * not lead before they have asked it.
+     * When the machines boot again, all leases have expired, and the former leader is the last to boot. The other nodes
+     * must not become leader before they have queried it, because it has WAL that they lack.
      */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
-    void whatTheLeaderWroteAloneIsThereAfterwards(long seed) {
+    void unreplicatedCommitsSurviveThePowerFailure(long seed) {
         SimCluster cluster = new SimCluster(Setup.quiet(seed, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
         try {
             cluster.begin();
             cluster.scheduler().runUntil(120 * SECOND);
             SimNode leader = cluster.primary().orElseThrow();
-            // The standbys lag, as after a load that they could not keep up with.
+            // Cut the standbys off for 10 s, so that they lag as they would after a heavy write load.
             for (SimNode node : cluster.nodes()) {
                 if (node != leader) {
                     cluster.network().cut(leader.index(), node.index(), 130 * SECOND);

@@ -3,19 +3,19 @@ package org.pgregent.core.sim;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
-import org.pgregent.core.agent.Acceptances;
 import org.pgregent.core.agent.Agent;
+import org.pgregent.core.agent.FailsafeResponder;
 import org.pgregent.core.agent.LocalNode;
-import org.pgregent.core.agent.OrderBoard;
+import org.pgregent.core.agent.PendingRequests;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.port.Failsafe;
 
-/** Runs the agent from {@code core.agent}. */
+/** Runs the production {@link Agent} on a simulated node. */
 class RealAgent implements SimAgent {
 
     private final Agent agent;
@@ -39,14 +39,14 @@ class RealAgent implements SimAgent {
     }
 
     @Override
-    public void order(NodeOrder order, Consumer<OrderBoard.Answer> asker) {
-        agent.orders().place(order, asker);
+    public void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {
+        agent.requests().submit(order, asker);
     }
 
     @Override
-    public Optional<String> ended() {
-        return agent.ended()
-                .map(code -> "exit code " + code + ": " + agent.endMessage().orElse(""));
+    public Optional<String> exitReason() {
+        return agent.exitCode()
+                .map(code -> "exit code " + code + ": " + agent.exitMessage().orElse(""));
     }
 
     @Override
@@ -58,7 +58,7 @@ class RealAgent implements SimAgent {
     }
 
     @Override
-    public boolean endsAmongOthers() {
+    public boolean shutsDownWithSuccessor() {
         return agent.statusBoard()
                 .last()
                 .map(pass -> pass.node().shutdownRequested()
@@ -78,7 +78,7 @@ class RealAgent implements SimAgent {
                 .action());
     }
 
-    private static boolean isVoluntary(StatusBoard.Pass pass) {
+    private static boolean isVoluntary(StatusBoard.Cycle pass) {
         Situation s = new Situation(
                 pass.cluster(),
                 pass.node(),
@@ -94,7 +94,7 @@ class RealAgent implements SimAgent {
                 || s.mayNotWrite()
                 || s.memory().fencing().mustStop()
                 || !s.node().guard().allowsLeading()
-                || s.node().promotionAsked()
+                || s.node().promotionRequested()
                 || s.systemIdMismatch()
                 || s.anotherBeganThePresentTimeline();
         return !requested && !fenced;
@@ -114,15 +114,15 @@ class RealAgent implements SimAgent {
     }
 
     @Override
-    public String sentence() {
+    public String reason() {
         return agent.statusBoard().last().map(pass -> pass.decision().because()).orElse("");
     }
 
     @Override
     public Optional<Duration> accept(Failsafe.Call call) {
         return Optional.of(agent.acceptances().accept(call.name(), call.slots()))
-                .filter(answer -> answer.outcome() == Acceptances.Outcome.ACCEPTED)
-                .map(Acceptances.Answer::binds);
+                .filter(answer -> answer.outcome() == FailsafeResponder.Outcome.ACCEPTED)
+                .map(FailsafeResponder.Answer::binds);
     }
 
     @Override

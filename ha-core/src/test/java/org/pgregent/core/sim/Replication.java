@@ -10,24 +10,32 @@ import org.pgregent.core.sim.PgServer.State;
 /** Moves WAL from upstreams to standbys, as far as the network and their histories allow. */
 final class Replication {
 
-    /** The size of a WAL file, small beside what a simulated primary writes in a minute. */
+    /**
+     * The size of a simulated WAL segment. It is tiny, so that a standby that reads from the archive gets new WAL
+     * several times a minute.
+     */
     private static final long ARCHIVED_BYTES = 4096;
 
     private final SimCluster cluster;
 
-    /** For each branch, the positions from which on a transaction with many subtransactions is open, or no longer. */
+    /**
+     * For each branch, the LSNs at which a transaction with more than 64 subtransactions begins (true) or ends (false).
+     */
     private final Map<Branch, TreeMap<Long, Boolean>> overflows = new HashMap<>();
 
     Replication(SimCluster cluster) {
         this.cluster = cluster;
     }
 
-    /** Applies to the WAL after this point. */
+    /** Records whether a transaction with more than 64 subtransactions is open in the WAL after the given point. */
     void setOverflowed(Point after, boolean overflowed) {
         overflows.computeIfAbsent(after.branch(), branch -> new TreeMap<>()).put(after.lsn(), overflowed);
     }
 
-    /** Whether a standby whose WAL ends here lacks a complete list of the running transactions. */
+    /**
+     * Returns whether a transaction with more than 64 subtransactions is open at this WAL position. A standby whose WAL
+     * ends there lacks a complete list of the running transactions.
+     */
     boolean isOverflowed(Point end) {
         return Optional.ofNullable(overflows.get(end.branch()))
                 .map(changes -> changes.lowerEntry(end.lsn()))
@@ -35,7 +43,7 @@ final class Replication {
                 .orElse(false);
     }
 
-    /** Every standby fetches WAL from its upstream once. */
+    /** Runs one replication step, in which every standby fetches WAL from its upstream once. */
     void turn() {
         for (SimNode node : cluster.nodes()) {
             node.postgres().connected.clear();
@@ -62,7 +70,7 @@ final class Replication {
         }
         SimNode source = cluster.node(standby.upstream.get().host());
         PgServer upstream = source.postgres();
-        boolean sends = upstream.state == State.RUNNING || was && upstream.sendsToTheEnd();
+        boolean sends = upstream.state == State.RUNNING || was && upstream.sendsRemainingWal();
         if (!sends
                 || source == node
                 || source.isFrozenForLong()
@@ -81,7 +89,7 @@ final class Replication {
             return;
         }
         if (node.isFrozen() || source.isFrozen()) {
-            // The connection stays, but no data arrives for a moment.
+            // One side is frozen briefly: the connection stays open, but no WAL arrives.
             standby.streaming = was;
             if (was) {
                 upstream.confirmed(node.name(), standby.wal.lsn());
@@ -102,7 +110,7 @@ final class Replication {
         }
     }
 
-    /** A standby with the tag {@code nostream} gets the WAL files that the primary has completed. */
+    /** Restores the primary's completed WAL segments on a standby with the {@code nostream} tag. */
     private void readArchive(SimNode node) {
         PgServer standby = node.postgres();
         cluster.primary()

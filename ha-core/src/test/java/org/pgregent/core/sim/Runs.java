@@ -19,7 +19,7 @@ final class Runs {
         this.simulation = simulation;
     }
 
-    /** One run of {@link #untilFirst}. */
+    /** The state that the worker threads share during one call of {@link #untilFirst}. */
     private final class Sweep {
         private final long end;
         private final Predicate<Simulation.Result> wanted;
@@ -71,8 +71,8 @@ final class Runs {
     }
 
     /**
-     * Returns the first wanted result in the order of the seeds, even if a later seed ended earlier. {@code each} gets the
-     * results in this order too.
+     * Returns the result with the lowest seed that matches {@code wanted}, even if a higher seed finished earlier.
+     * {@code each} also receives the results in seed order.
      */
     Optional<Simulation.Result> untilFirst(
             long first, long count, Predicate<Simulation.Result> wanted, Consumer<Simulation.Result> each) {

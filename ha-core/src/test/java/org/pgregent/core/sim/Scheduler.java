@@ -5,15 +5,17 @@ import java.util.List;
 import java.util.PriorityQueue;
 
 /**
- * A queue of all future events, ordered by time and then by number.
+ * The simulator's event queue, ordered by simulated time and then by sequence number.
  *
- * <p>Only the thread that has the baton runs. When it must wait, it takes events from the queue until its own turn comes, or
- * passes the baton to the thread whose turn it is. So a wait costs a thread switch only if another thread is next.
+ * <p>Only one simulated thread runs at a time; the code calls this "holding the baton". When that thread has to wait,
+ * it processes the queue itself until the next event wakes a thread. If that is another thread, it hands control to
+ * that thread. So a wait costs a context switch only if another thread is next.
  */
 final class Scheduler {
 
     /**
-     * The main thread has the baton only before and after a run, so this must be far longer than a whole run on a busy machine.
+     * The real time (10 minutes) after which the main thread reports a deadlock. The main thread may be blocked for a
+     * whole simulation run, so the limit must be far longer than a run takes on a busy machine.
      */
     private static final long STUCK_NANOS = 600_000_000_000L;
 
@@ -26,7 +28,10 @@ final class Scheduler {
         }
     }
 
-    /** Many simulations run in one JVM. A thread belongs to one of them at a time. */
+    /**
+     * The scheduler of the current thread. Many simulations run in one JVM, and a thread belongs to one of them at a
+     * time.
+     */
     private static final ThreadLocal<Scheduler> OF_THIS_THREAD = new ThreadLocal<>();
 
     private final PriorityQueue<Event> queue = new PriorityQueue<>();
@@ -45,7 +50,7 @@ final class Scheduler {
         OF_THIS_THREAD.set(this);
     }
 
-    /** From here on the calling thread belongs to this simulation. */
+    /** Associates the calling thread with this simulation. */
     void enter() {
         OF_THIS_THREAD.set(this);
     }
@@ -55,8 +60,9 @@ final class Scheduler {
     }
 
     /**
-     * The code under test logged a line at level ERROR. Lines from outside a simulation are ignored. So are those of a simulated
-     * process that has ended: its threads are unwound by a {@link SimCrash}, and a real process could not log any more.
+     * Fails the simulation because the code under test logged at level ERROR. Lines from outside a simulation are
+     * ignored. So are lines from a terminated simulated process: a {@link SimCrash} is unwinding its threads, and a
+     * real process could no longer log.
      */
     static void loggedAnError(String line, Throwable thrown) {
         Scheduler scheduler = OF_THIS_THREAD.get();
@@ -87,7 +93,7 @@ final class Scheduler {
         afterEach = check;
     }
 
-    /** Returns the simulated thread that runs. Fails if an event runs without a thread. */
+    /** Returns the running simulated thread. Throws if called from an event callback, which has no thread. */
     SimThread current() {
         if (current == null) {
             throw new IllegalStateException("a blocking port was called from a hint or callback");
@@ -117,7 +123,8 @@ final class Scheduler {
     }
 
     /**
-     * Runs the simulation until the given time, or until something fails. To be called by the thread that made this scheduler.
+     * Runs the simulation until the given time or the first failure. Only the thread that created this scheduler may
+     * call it.
      */
     void runUntil(long nanos) {
         main.sleepUntil(nanos);
@@ -139,7 +146,10 @@ final class Scheduler {
         }
     }
 
-    /** Handles events until it is {@code self}'s turn. If there are none, waits until another thread passes the baton on. */
+    /**
+     * Processes queued events until one of them wakes a simulated thread. If that thread is not {@code self}, lets it
+     * run and blocks until an event wakes {@code self}.
+     */
     void drive(SimThread self) {
         while (true) {
             check();
@@ -193,8 +203,8 @@ final class Scheduler {
     }
 
     /**
-     * Wakes the thread at this time. Of several such events the first one counts; the ticket tells the others that the thread has
-     * gone on.
+     * Schedules another wake-up of the thread. Only the first of several wake-ups takes effect: each carries the
+     * thread's wait counter ({@code ticket}), which is incremented when the thread resumes.
      */
     private void again(SimThread thread, long ticket, long nanos) {
         queue.add(new Event(Math.max(nanos, now), ++number, null, thread, ticket));
@@ -221,7 +231,7 @@ final class Scheduler {
         }
     }
 
-    /** The thread ends and passes the baton on. */
+    /** Removes a finished thread and lets the next thread run. */
     void leave(SimThread thread) {
         threads.remove(thread);
         if (closing) {
@@ -235,7 +245,7 @@ final class Scheduler {
         return current == null ? "an event" : current.where();
     }
 
-    /** Ends all threads, so that the next simulation can use them again. */
+    /** Terminates all simulated threads, so that the next simulation can reuse their platform threads. */
     void close() {
         closing = true;
         for (SimThread thread : List.copyOf(threads)) {

@@ -15,14 +15,14 @@ import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Tags;
 
 /**
- * What a seed draws before the start: a legal configuration and the kinds of faults. Few kinds at a time find more errors than
- * all kinds always, because one fault often hides another.
+ * The parameters that a seed determines before a run: a valid configuration and the kinds of faults. Enabling a few
+ * kinds per run finds more bugs than enabling all, because one fault often masks another.
  *
- * @param slack by how much the store ends leases early
- * @param resumesLeases a restarted agent gets its old lease back, as a ZooKeeper client may
- * @param rewinds pg_rewind may be used; otherwise diverged data folders are removed, as the configuration then asks
- * @param tags of each node, in order
- * @param commitBytes WAL that one commit writes
+ * @param slack the time by which the DCS expires leases early
+ * @param resumesLeases whether a restarted agent gets its old lease back, as a ZooKeeper client may
+ * @param rewinds whether pg_rewind may be used; otherwise the configuration says to remove diverged data directories
+ * @param tags the tags of each node, in node order
+ * @param commitBytes the amount of WAL that one commit writes
  */
 record Setup(
         long seed,
@@ -40,7 +40,7 @@ record Setup(
         List<Tags> tags,
         long commitBytes) {
 
-    /** In seconds. */
+    /** The value of {@code primary_start_timeout}, in seconds. */
     static final int PRIMARY_START_TIMEOUT = 90;
 
     static final int MAXIMUM_LAG = 1_048_576;
@@ -60,7 +60,10 @@ record Setup(
 
     private static final int[][] TIMES = {{30, 10, 10}, {20, 5, 5}, {20, 1, 3}, {25, 2, 5}, {30, 5, 10}, {20, 4, 7}};
 
-    /** Below Patroni's least ttl of 20 s, which {@code regent.minimum_ttl} allows; the demo runs with 5 s. */
+    /**
+     * Values of ttl, loop_wait and retry_timeout with a ttl below Patroni's minimum of 20 s, which
+     * {@code regent.minimum_ttl} permits. The demo uses a ttl of 5 s.
+     */
     private static final int[][] SHORT_TIMES = {{4, 1, 1}, {5, 1, 1}, {8, 2, 2}, {12, 1, 5}};
 
     /** With commits of this size, a standby that is cut off for seven seconds lags more than {@code maximum_lag_on_failover}. */
@@ -106,8 +109,8 @@ record Setup(
         if (orderly && !quiet && allowed.contains(Fault.HAND_OVER)) {
             faults.add(Fault.HAND_OVER);
         }
-        // Both faults are rare. They never come together: after the store has lost its data, no node can know that a
-        // lease with a longer ttl was valid.
+        // A DCS wipe and a ttl change are rare, and never occur in the same run. The combination is unsafe: after a
+        // wipe the nodes cannot know that the old primary may still rely on a lease with the former, longer ttl.
         int rare = new SplittableRandom(seed * 37 + 11).nextInt(8);
         Fault drawnBeside = rare == 0 ? Fault.STORE_WIPED : Fault.TTL_CHANGED;
         if (rare < 2 && allowed.contains(drawnBeside) && !quiet && !orderly) {
@@ -120,8 +123,8 @@ record Setup(
         if (scripts && allowed.contains(Fault.SCRIPTS) && !quiet && !orderly) {
             faults.add(Fault.SCRIPTS);
         }
-        boolean byHand = new SplittableRandom(seed * 47 + 19).nextInt(6) == 0;
-        if (byHand && allowed.contains(Fault.LEADER_KEY_DELETED) && !quiet && !orderly) {
+        boolean deletesLeaderKey = new SplittableRandom(seed * 47 + 19).nextInt(6) == 0;
+        if (deletesLeaderKey && allowed.contains(Fault.LEADER_KEY_DELETED) && !quiet && !orderly) {
             faults.add(Fault.LEADER_KEY_DELETED);
         }
         for (Fault fault : DRAWN_LATE) {
@@ -150,7 +153,8 @@ record Setup(
                 Duration.ofSeconds(times[0]),
                 Duration.ofSeconds(times[1]),
                 Duration.ofSeconds(times[2]),
-                Duration.ofMillis(Math.min(SLACK_MILLIS[chance.nextInt(SLACK_MILLIS.length)], slackMost(times[0]))),
+                Duration.ofMillis(
+                        Math.min(SLACK_MILLIS[chance.nextInt(SLACK_MILLIS.length)], maxSlackMillis(times[0]))),
                 chance.nextBoolean(),
                 chance.nextInt(4) != 0,
                 faults,
@@ -162,7 +166,7 @@ record Setup(
                 writesMuch ? LARGE_COMMIT : PgServer.RECORD_BYTES);
     }
 
-    /** The same cluster with exactly these faults, at this mean interval. */
+    /** Returns a copy of this setup with exactly the given faults and mean interval between faults. */
     Setup with(Set<Fault> only, Duration gap) {
         return new Setup(
                 seed,
@@ -182,14 +186,17 @@ record Setup(
     }
 
     /**
-     * The store may end a lease early by up to half of its ttl, as Consul does. Consul grants no ttl below 10 s; the embedded
-     * ZooKeeper ends leases at most a second early.
+     * Returns the maximum time in milliseconds by which the simulated DCS expires a lease early: half of the ttl, as
+     * with Consul. For a ttl below 10 s, which Consul does not support, it returns 1 s, as with the embedded ZooKeeper.
      */
-    private static int slackMost(int ttl) {
+    private static int maxSlackMillis(int ttl) {
         return ttl < 10 ? 1000 : ttl * 500;
     }
 
-    /** The first two nodes may always lead, and {@code replicatefrom} names an earlier node, so that no cascade is a circle. */
+    /**
+     * Returns random tags for a node. The first two nodes can always become leader, and {@code replicatefrom} names an
+     * earlier node, so that cascading replication has no cycles.
+     */
     private static Tags drawTags(int node, SplittableRandom chance, boolean synchronous) {
         Map<String, Object> tags = new LinkedHashMap<>();
         switch (chance.nextInt(synchronous ? 9 : 7)) {
@@ -202,18 +209,22 @@ record Setup(
             case 7 -> tags.put("nosync", node >= 2);
             case 8 -> tags.put("sync_priority", 2);
             default -> {
-                /* none */
+                /* The node gets no tags. */
             }
         }
         return new Tags(tags);
     }
 
-    /** Three nodes without drawn faults, for tests that inject their own. Times are in seconds. */
+    /** Returns a setup of three nodes without random faults, for tests that inject their own. Times are in seconds. */
     static Setup quiet(long seed, int ttl, int loopWait, int retryTimeout, int slack) {
         return quiet(seed, Mode.PLAIN, ttl, loopWait, retryTimeout, slack);
     }
 
-    /** @param mode as for {@link Mode#draw} */
+    /**
+     * Returns a setup of three nodes in the given mode, without random faults.
+     *
+     * @param mode the constraints as for {@link Mode#draw}
+     */
     static Setup quiet(long seed, String mode, int ttl, int loopWait, int retryTimeout, int slack) {
         return new Setup(
                 seed,
@@ -251,19 +262,25 @@ record Setup(
     }
 
     /**
-     * Whether all faults of this cluster are harmless: none loses an acknowledged write or leaves it without a leader for long.
+     * Returns whether all enabled faults are harmless: none may lose an acknowledged write or leave the cluster without
+     * a leader for long.
      */
-    boolean isOrderly() {
+    boolean hasOnlyHarmlessFaults() {
         return HARMLESS.containsAll(faults);
     }
 
-    /** Whether no faults are injected, except for a slow DCS. No PostgreSQL may be stopped then. */
+    /**
+     * Returns whether no faults are injected, apart from a slow DCS. PostgreSQL must never be stopped in such a run.
+     */
     boolean isQuiet() {
         return Set.of(Fault.SLOW_STORE).containsAll(faults);
     }
 
-    /** The longest round trip to the DCS with which {@code docs/safety.md} promises elections. A renewal takes two. */
-    Duration slowestStore() {
+    /**
+     * Returns the longest DCS round-trip time for which {@code docs/safety.md} guarantees that elections succeed. A
+     * lease renewal takes two round trips.
+     */
+    Duration maxDcsRoundTrip() {
         Duration shortest = faults.contains(Fault.TTL_CHANGED) ? shortestTtl() : ttl;
         SafeTimes times = SafeTimes.of(shortest.minus(slack));
         long byLease = times.safeTtl().minus(times.stopMargin()).toMillis() / 8;
@@ -278,7 +295,7 @@ record Setup(
         return mode.failsafe();
     }
 
-    /** In seconds. */
+    /** Returns {@code primary_stop_timeout} in seconds. */
     int stopTimeout() {
         return seed % 11 < 2 ? 15 : 0;
     }
@@ -291,14 +308,14 @@ record Setup(
         return Duration.ofSeconds(seed % 4 == 0 ? 15 : 0);
     }
 
-    /** {@code regent.minimum_ttl} of every node. */
+    /** Returns the {@code regent.minimum_ttl} setting of all nodes. */
     Duration shortestTtl() {
         return ttl.compareTo(Settings.CONTRACT_SHORTEST_TTL) < 0
                 ? Duration.ofSeconds(4)
                 : Settings.CONTRACT_SHORTEST_TTL;
     }
 
-    /** {@code bootstrap.dcs} of every node. */
+    /** Returns the {@code bootstrap.dcs} section of all nodes. */
     Map<String, Object> dynamicConfiguration() {
         Map<String, Object> postgresql = new LinkedHashMap<>();
         postgresql.put("use_pg_rewind", rewinds);
@@ -313,8 +330,9 @@ record Setup(
         all.put("ttl", (int) ttl.toSeconds());
         all.put("loop_wait", (int) loopWait.toSeconds());
         all.put("retry_timeout", (int) retryTimeout.toSeconds());
-        // With 0 a crash causes a failover at once, which may lose writes.
-        all.put("primary_start_timeout", seed % 5 == 2 && !isOrderly() ? 0 : PRIMARY_START_TIMEOUT);
+        // A primary_start_timeout of 0 turns a PostgreSQL crash into an immediate failover, which may lose writes. So
+        // use 0 only in runs that are allowed to lose writes.
+        all.put("primary_start_timeout", seed % 5 == 2 && !hasOnlyHarmlessFaults() ? 0 : PRIMARY_START_TIMEOUT);
         all.put("maximum_lag_on_failover", MAXIMUM_LAG);
         all.put("check_timeline", true);
         if (failsafeMode()) {

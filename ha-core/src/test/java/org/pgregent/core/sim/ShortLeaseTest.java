@@ -9,31 +9,31 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * Leases that are hardly longer than {@code loop_wait} + {@code retry_timeout}, as with Consul, where only half of the ttl is
- * safe.
+ * Tests leases that are barely longer than {@code loop_wait} + {@code retry_timeout}, as with Consul, where only half
+ * of the ttl is guaranteed.
  */
 class ShortLeaseTest {
 
     private static final long SECOND = 1_000_000_000L;
 
     /**
-     * If the lease were renewed only every {@code loop_wait}, the store might be silent for a second at most before the primary
-     * had to stop.
+     * The agent must renew a short lease more often than every {@code loop_wait}. Otherwise a DCS outage of little more
+     * than a second could force the primary to stop.
      */
     @ParameterizedTest
     @CsvSource({"30, 10, 10, 15, 6", "20, 10, 5, 10, 1", "30, 30, 30, 0, 3"})
-    void aSilentStoreIsNoReasonToStopAPrimary(int ttl, int loopWait, int retryTimeout, int slack, int silence) {
+    void aBriefDcsOutageDoesNotStopThePrimary(int ttl, int loopWait, int retryTimeout, int slack, int silence) {
         SimCluster cluster =
                 new SimCluster(Setup.quiet(7, ttl, loopWait, retryTimeout, slack), RealAgent::new, Mutant.NONE, true);
         try {
             cluster.begin();
             cluster.scheduler().runUntil(120 * SECOND);
             SimNode primary = cluster.primary().orElseThrow();
-            // Each round begins at another moment of the agent's loop.
+            // Each outage begins at a different point of the HA cycle.
             for (int round = 0; round < 40; round++) {
                 long begin = (130 + 30L * round) * SECOND + round * SECOND / 4;
                 cluster.scheduler().runUntil(begin);
-                int store = cluster.network().store();
+                int store = cluster.network().dcs();
                 for (int node = 0; node < 3; node++) {
                     cluster.network().cut(store, node, begin + silence * SECOND);
                     cluster.network().cut(node, store, begin + silence * SECOND);
@@ -51,8 +51,9 @@ class ShortLeaseTest {
     }
 
     /**
-     * n1 leads with a ttl of 45 s, its agent is restarted and begins with a ttl of 20 s. If that agent hangs as soon as the leader key
-     * is on the new lease, the guard has to end PostgreSQL by the end of the new lease, not of the former one.
+     * The leader holds a lease with a ttl of 45 s, and its restarted agent starts with a ttl of 20 s. If that agent
+     * hangs right after it moves the leader key to the new lease, the guard must kill PostgreSQL before the new,
+     * shorter lease expires.
      */
     @Test
     void theGuardKnowsAShorterLeaseBeforeTheLeaderKeyIsMovedToIt() {
@@ -62,20 +63,20 @@ class ShortLeaseTest {
             cluster.scheduler().runUntil(60 * SECOND);
             assertThat(cluster.operator().changeTtl(45)).isTrue();
             cluster.scheduler().runUntil(120 * SECOND);
-            // A leader keeps its lease when ttl changes. So another node has to lead first to get a lease with the
-            // longer ttl.
+            // A leader keeps its lease when ttl changes, so force a failover to get a leader with the longer ttl.
             cluster.primary().orElseThrow().crashMachine();
             cluster.scheduler().runUntil(200 * SECOND);
             SimNode leader = cluster.primary().orElseThrow();
             leader.crashAgent();
             leader.restartLater(Duration.ofSeconds(1));
-            Optional<SimStore.Holder> former = cluster.store().holder();
-            while (cluster.store().holder().equals(former)) {
+            Optional<SimDcsServer.Holder> former = cluster.dcs().holder();
+            while (cluster.dcs().holder().equals(former)) {
                 cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 1000);
             }
-            assertThat(cluster.store().holder().map(SimStore.Holder::node)).contains(leader.name());
+            assertThat(cluster.dcs().holder().map(SimDcsServer.Holder::node)).contains(leader.name());
             leader.process().orElseThrow().freezeUntil(cluster.scheduler().now() + 60 * SECOND);
-            // The simulator fails if a node takes writes without a lease.
+            // No explicit assertion is needed for the guard: the simulator fails the test if the old primary accepts
+            // writes after its lease has expired.
             cluster.scheduler().runUntil(cluster.scheduler().now() + 60 * SECOND);
             assertThat(cluster.primary()).isPresent().get().isNotEqualTo(leader);
         } finally {
@@ -83,7 +84,10 @@ class ShortLeaseTest {
         }
     }
 
-    /** Found by seed 1001269. The simulator fails if the guard has to stop a primary whose agent is awake. */
+    /**
+     * Even with a lease of only 2 s, a running agent must stop its primary before the guard process has to kill it; the
+     * simulator fails the test otherwise. Regression test for seed 1001269.
+     */
     @Test
     void withALeaseOfTwoSecondsTheAgentStopsBeforeItsGuard() {
         SimCluster cluster = new SimCluster(Setup.quiet(7, 4, 1, 5, 2), RealAgent::new, Mutant.NONE, true);
@@ -91,12 +95,13 @@ class ShortLeaseTest {
             cluster.begin();
             cluster.scheduler().runUntil(40 * SECOND);
             SimNode primary = cluster.primary().orElseThrow();
-            // The store goes silent right after a renewal, so that the agent sleeps until its stop is due.
+            // Wait for a lease renewal, then drop the DCS's responses. The agent thus sleeps as long as possible before
+            // it has to stop PostgreSQL.
             Optional<Long> former = primary.guard().deadlineNanos();
             while (primary.guard().deadlineNanos().equals(former)) {
                 cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 100_000);
             }
-            cluster.network().cut(cluster.network().store(), primary.index(), 60 * SECOND);
+            cluster.network().cut(cluster.network().dcs(), primary.index(), 60 * SECOND);
             cluster.scheduler().runUntil(50 * SECOND);
             assertThat(primary.postgres().acceptsWrites()).isFalse();
         } finally {

@@ -10,7 +10,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.model.Tags;
 
-/** A synchronous standby stops answering the primary but still reaches the DCS. The timers are the defaults. */
+/**
+ * A synchronous standby stops answering the primary but still reaches the DCS. The cluster uses the default ttl,
+ * loop_wait and retry_timeout.
+ */
 class SilentStandbyTest {
 
     private static final long SECOND = 1_000_000_000L;
@@ -27,12 +30,12 @@ class SilentStandbyTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"on,no-strict", "on,strict", "quorum,no-strict", "quorum,strict"})
-    void commitsGoOnWithinThreeSeconds(String mode) {
+    void commitsResumeWithinThreeSeconds(String mode) {
         begin(mode);
         cutPreferred(50);
         long awaited = primary.postgres().wal.lsn();
 
-        pass(3);
+        runFor(3);
 
         assertThat(primary.postgres().sync.acknowledged()).isGreaterThan(awaited);
         assertThat(primary.postgres().sync.inFile.count()).isOne();
@@ -42,41 +45,44 @@ class SilentStandbyTest {
     void thePreferredStandbyComesBackOnlyAfterAMinute() {
         begin("on,no-strict");
         cutPreferred(5);
-        pass(55);
+        runFor(55);
         assertThat(primary.postgres().sync.inFile.standbys()).containsExactly(spare.name());
-        pass(30);
+        runFor(30);
         assertThat(primary.postgres().sync.inFile.standbys()).containsExactly(preferred.name());
     }
 
     @Test
-    void aSlowStandbyThatMakesProgressStays() {
+    void aSlowStandbyThatMakesProgressStaysSynchronous() {
         begin("on,no-strict");
-        String key = cluster.store().text(SimCluster.BASE + "/sync").orElseThrow();
+        String key = cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow();
         for (int i = 0; i < 60; i++) {
             cutPreferred(0.6);
-            pass(0.9);
-            assertThat(cluster.store().text(SimCluster.BASE + "/sync")).contains(key);
+            runFor(0.9);
+            assertThat(cluster.dcs().text(SimCluster.BASE + "/sync")).contains(key);
         }
     }
 
     @Test
     void nothingChangesWithoutTheDcs() {
         begin("on,no-strict");
-        cluster.store().beginOutage(in(10), false);
+        cluster.dcs().beginOutage(in(10), false);
         cutPreferred(50);
-        pass(10);
+        runFor(10);
         assertThat(primary.postgres().sync.inFile.standbys()).containsExactly(preferred.name());
-        pass(15);
+        runFor(15);
         assertThat(primary.postgres().sync.inFile.standbys()).containsExactly(spare.name());
     }
 
-    /** n3 is a nofailover node, so that commits depend on one standby in quorum mode too. */
+    /**
+     * Starts the cluster. n3 is tagged {@code nofailover}, so that commits depend on a single standby in quorum mode
+     * too.
+     */
     private void begin(String mode) {
         Setup setup = Setup.quiet(1, mode, 30, 10, 10, 0)
                 .withTags(List.of(Tags.NONE, Tags.NONE, new Tags(Map.of("nofailover", true))));
         cluster = new SimCluster(setup, RealAgent::new, Mutant.NONE, false);
         cluster.begin();
-        pass(90);
+        runFor(90);
         primary = cluster.primary().orElseThrow();
         preferred = cluster.node(primary.index() == 0 ? "n2" : "n1");
         spare = cluster.node("n3");
@@ -91,7 +97,7 @@ class SilentStandbyTest {
         return cluster.scheduler().now() + (long) (seconds * SECOND);
     }
 
-    private void pass(double seconds) {
+    private void runFor(double seconds) {
         cluster.scheduler().runUntil(in(seconds));
     }
 }

@@ -4,65 +4,76 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.LocalNode;
-import org.pgregent.core.agent.OrderBoard;
+import org.pgregent.core.agent.PendingRequests;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.port.Failsafe;
 
-/** The agent on a simulated node: the real one, or {@link ToyAgent}, which tests the simulator. */
+/**
+ * The agent on a simulated node: either the production agent or {@link ToyAgent}, which is used to test the simulator.
+ */
 interface SimAgent {
 
     Duration step();
 
     void requestShutdown();
 
-    /** An operator orders something for this node. */
-    default void order(NodeOrder order, Consumer<OrderBoard.Answer> asker) {}
+    /** Submits an operator's request, such as a restart, to this node. */
+    default void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {}
 
-    /** {@code POST /failsafe}: for how long this node is bound, if it accepts. */
+    /**
+     * Handles {@code POST /failsafe}. If this node accepts the caller as primary, returns the time for which it
+     * promises not to be promoted.
+     */
     default Optional<Duration> accept(Failsafe.Call call) {
         return Optional.empty();
     }
 
-    /** Whether its last pass found that the failsafe key keeps it from leading. */
+    /**
+     * Returns whether the last HA cycle found that this node cannot become leader because the /failsafe key does not
+     * list it.
+     */
     default boolean isOutsideFailsafe() {
         return false;
     }
 
-    /** Why the agent ended; empty while it runs. */
-    Optional<String> ended();
+    /** Returns the reason why the agent exited, or empty while it runs. */
+    Optional<String> exitReason();
 
-    /** The reason of its last decision. */
-    String sentence();
+    /** Returns the reason for the agent's last decision. */
+    String reason();
 
-    /** The sentence of the rule that decided last. */
+    /** Returns the description of the decision rule that chose the agent's last action. */
     default Optional<String> rule() {
         return Optional.empty();
     }
 
-    /** The action of its last decision. */
+    /** Returns the action of the agent's last decision. */
     default String action() {
         return "";
     }
 
-    /** Whether its last decision was to release the leader key for its successor. */
+    /** Returns whether the agent's last decision was to release the leader key for a successor. */
     default boolean handsOver() {
         return false;
     }
 
-    /** Whether it was asked to end while another member could lead. */
-    default boolean endsAmongOthers() {
+    /** Returns whether the agent is shutting down while another member could become leader. */
+    default boolean shutsDownWithSuccessor() {
         return false;
     }
 
-    /** The action of its last decision, if it led with a valid lease and a guard, and no operator had asked for anything. */
+    /**
+     * Returns the action of the last decision if neither fencing nor an operator forced it: the node is the leader, has
+     * a valid lease and a running guard process, and has no operator request.
+     */
     default Optional<Action> voluntaryAction() {
         return Optional.empty();
     }
 
-    /** Makes a node's agent. A new one is made for each start. */
-    interface Maker {
+    /** Creates a node's agent. It is called again for each restart. */
+    interface Factory {
         SimAgent make(LocalNode local, Ports ports);
     }
 }

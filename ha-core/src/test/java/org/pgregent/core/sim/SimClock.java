@@ -4,7 +4,8 @@ import java.time.Instant;
 import org.pgregent.core.port.Clock;
 
 /**
- * The clocks of one machine: the monotonic one counts from boot, the wall clock can be set. Reading them never switches threads.
+ * The clocks of one machine: a monotonic clock that counts from boot, and a wall clock that can be set. Reading them
+ * never switches to another simulated thread.
  */
 final class SimClock implements Clock {
 
@@ -31,7 +32,7 @@ final class SimClock implements Clock {
         return scheduler.now() + offsetNanos;
     }
 
-    /** The true time of a moment on this machine's monotonic clock. */
+    /** Converts a reading of this machine's monotonic clock to the simulator's time. */
     long trueTime(long monotonicNanos) {
         return monotonicNanos - offsetNanos;
     }
@@ -41,7 +42,7 @@ final class SimClock implements Clock {
         return EPOCH.plusNanos(scheduler.now() + wallOffsetNanos);
     }
 
-    /** The clocks for one process. After its end every reading throws. */
+    /** Returns the clocks for one process. Reading them throws {@link SimCrash} once that process has terminated. */
     Clock seenBy(SimProcess process) {
         return new Clock() {
             @Override

@@ -8,7 +8,7 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.pgregent.core.agent.Ports;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.sim.PgServer.State;
 
 final class SimCluster {
@@ -21,17 +21,17 @@ final class SimCluster {
     private final SplittableRandom chance;
     private final Trace trace;
     private final SimNetwork network;
-    private final SimStore store;
+    private final SimDcsServer dcs;
     private final Replication replication = new Replication(this);
     private final FailsafeLedger failsafe = new FailsafeLedger(this);
     private final Ledger ledger;
-    private final SyncPromise promise;
+    private final SyncGuarantee syncGuarantee;
     private final Faults faults;
     private final Operator operator;
-    private final Orders orders;
-    private final Operations operations;
+    private final FailoverRequests failoverRequests;
+    private final NodeRequests nodeRequests;
     private final Liveness liveness;
-    private final SimAgent.Maker maker;
+    private final SimAgent.Factory maker;
     private final Mutant mutant;
     private final List<SimNode> nodes = new ArrayList<>();
     private final TreeMap<Long, Integer> beginnings = new TreeMap<>();
@@ -40,7 +40,7 @@ final class SimCluster {
     private int branches;
     private int systems;
 
-    SimCluster(Setup setup, SimAgent.Maker maker, Mutant mutant, boolean keepTrace) {
+    SimCluster(Setup setup, SimAgent.Factory maker, Mutant mutant, boolean keepTrace) {
         this.setup = setup;
         this.maker = maker;
         this.mutant = mutant;
@@ -49,23 +49,26 @@ final class SimCluster {
         this.trace = new Trace(scheduler, keepTrace);
         this.decisions = new Trace(scheduler, false);
         this.network = new SimNetwork(scheduler, root.split(), setup.nodes());
-        this.store = new SimStore(scheduler, BASE, setup.slack());
+        this.dcs = new SimDcsServer(scheduler, BASE, setup.slack());
         this.ledger = new Ledger(this);
-        this.promise = new SyncPromise(this);
+        this.syncGuarantee = new SyncGuarantee(this);
         this.faults = new Faults(this, root.split());
         this.operator = new Operator(this);
-        this.orders = new Orders(this);
-        this.operations = new Operations(this);
+        this.failoverRequests = new FailoverRequests(this);
+        this.nodeRequests = new NodeRequests(this);
         this.liveness = new Liveness(this);
         for (int i = 0; i < setup.nodes(); i++) {
             nodes.add(new SimNode(this, i));
         }
-        store.audit(ledger::landed);
+        dcs.audit(ledger::writeApplied);
         List<Invariant> invariants = Invariant.all();
         scheduler.afterEach(() -> invariants.forEach(invariant -> invariant.check(this)));
     }
 
-    /** Ends the simulation at the next event. Not by an exception here, because the agent's code might catch it. */
+    /**
+     * Fails the simulation at the next event. It does not throw here, because the agent's code might catch the
+     * exception.
+     */
     void violated(String invariant, String what) {
         scheduler.fail(new Violation(invariant, what));
     }
@@ -90,8 +93,8 @@ final class SimCluster {
         return network;
     }
 
-    SimStore store() {
-        return store;
+    SimDcsServer dcs() {
+        return dcs;
     }
 
     Replication replication() {
@@ -106,8 +109,8 @@ final class SimCluster {
         return failsafe;
     }
 
-    SyncPromise promise() {
-        return promise;
+    SyncGuarantee syncGuarantee() {
+        return syncGuarantee;
     }
 
     Faults faults() {
@@ -118,29 +121,29 @@ final class SimCluster {
         return operator;
     }
 
-    Orders orders() {
-        return orders;
+    FailoverRequests failoverRequests() {
+        return failoverRequests;
     }
 
-    Operations operations() {
-        return operations;
+    NodeRequests nodeRequests() {
+        return nodeRequests;
     }
 
     Liveness liveness() {
         return liveness;
     }
 
-    /** Which node decided what, and when. */
+    /** Returns the trace of the agents' decisions, each with its node and time. */
     Trace decisions() {
         return decisions;
     }
 
-    /** The sentences of all rules that have made a decision on any node. */
+    /** Returns the descriptions of all decision rules that have chosen an action on any node during this run. */
     Set<String> rulesThatDecided() {
         return rulesThatDecided;
     }
 
-    SimAgent.Maker maker() {
+    SimAgent.Factory maker() {
         return maker;
     }
 
@@ -172,13 +175,13 @@ final class SimCluster {
         return Long.toString(7_300_000_000_000_000_000L + ++systems);
     }
 
-    /** Agents start within two seconds of each other, and clients try to write from the beginning to the end. */
+    /** Starts the agents within two seconds of each other, and the clients, which try to write throughout the run. */
     void begin() {
         for (SimNode node : nodes) {
             scheduler.after(chance.nextLong(2000 * MILLI), node::startAgent);
         }
         if (setup.isSynchronous()) {
-            promise.meddle();
+            syncGuarantee.scheduleOperatorChanges();
         }
         tick();
     }
@@ -186,14 +189,14 @@ final class SimCluster {
     private void tick() {
         replication.turn();
         ledger.clientsWrite();
-        promise.check();
-        ledger.remember();
-        orders.check();
+        syncGuarantee.check();
+        ledger.recordNodeStates();
+        failoverRequests.check();
         liveness.check();
         scheduler.after(60 * MILLI + chance.nextLong(80 * MILLI), this::tick);
     }
 
-    /** The node that accepts writes, if there is exactly one. */
+    /** Returns the node that accepts writes, if there is exactly one. */
     Optional<SimNode> primary() {
         Optional<SimNode> found = Optional.empty();
         for (SimNode node : nodes) {
@@ -207,57 +210,62 @@ final class SimCluster {
         return found;
     }
 
-    /** There is one primary, it holds the leader key, and all other nodes stream from it, directly or in a cascade. */
+    /**
+     * Returns whether there is one primary, it holds the leader key, and all other nodes stream from it, directly or in
+     * a cascade.
+     */
     boolean hasConverged() {
-        return missing().isEmpty();
+        return healthProblem().isEmpty();
     }
 
     /**
-     * Whether this node is stopped for good because its timeline's number was given to another promotion, too.
+     * Returns whether this node cannot rejoin the cluster because another promotion used the same timeline number.
      *
-     * <p>That includes a former primary whose number was taken twice, if the present primary descends from its timeline and not
-     * from the one in the {@code history} key: judged by that key, its data look like the other timeline's. Such a node counts
-     * only as long as it gives this reason itself.
+     * <p>The result is also true for a stopped former primary whose agent reports a duplicate timeline. The agent goes
+     * by the /history key, so it may refuse to rejoin although the WAL has not in fact diverged.
      */
-    private boolean isTwin(SimNode node, SimNode primary) {
+    private boolean hasDuplicateTimeline(SimNode node, SimNode primary) {
         PgServer pg = node.postgres();
         boolean formerPrimary = pg.state == State.STOPPED && !pg.standbySignal;
         return pg.wal != null
-                && (pg.wal.branch().isTwinOf(primary.postgres().wal.branch())
+                && (pg.wal
+                                .branch()
+                                .hasConflictingTimelineWith(
+                                        primary.postgres().wal.branch())
                         || formerPrimary
-                                && node.says("both began timeline")
+                                && node.reports("both began timeline")
                                 && beginnings.getOrDefault(pg.wal.branch().timeline(), 0) > 1);
     }
 
-    /** How many nodes wait for an operator because their timeline's number was given twice. */
-    int twins() {
+    /** Returns the number of nodes that wait for an operator because their timeline number was used twice. */
+    int duplicateTimelineNodes() {
         return primary()
-                .map(p ->
-                        (int) nodes.stream().filter(n -> n != p && isTwin(n, p)).count())
+                .map(p -> (int) nodes.stream()
+                        .filter(n -> n != p && hasDuplicateTimeline(n, p))
+                        .count())
                 .orElse(0);
     }
 
-    /** If all standbys are twins, synchronous mode has none to use. The operator reinitialises those whose log asks for it, and any node that keeps its data because of its own checkpoint. */
-    void reinitializeTwins() {
-        nodes.stream()
-                .filter(node -> node.says("perhaps only by the checkpoint of its crash recovery"))
-                .forEach(node -> operations().place(node, new NodeOrder.Reinitialize(false, true)));
+    /**
+     * Reinitializes the standbys that report a duplicate timeline number, as an operator would. Does so only if
+     * synchronous mode has no other standby to use.
+     */
+    void reinitializeDuplicateTimelines() {
         primary()
-                .filter(primary ->
-                        twins() == nodes.size() - 1 && promise.missing(primary).isPresent())
+                .filter(primary -> syncGuarantee.healthProblem(primary).isPresent())
                 .ifPresent(primary -> nodes.stream()
-                        .filter(node -> node != primary && node.says("both began timeline"))
-                        .forEach(node -> operations().place(node, new NodeOrder.Reinitialize(false, true))));
+                        .filter(node -> node != primary && node.reports("both began timeline"))
+                        .forEach(node -> nodeRequests().submit(node, new NodeRequest.Reinitialize(false, true))));
     }
 
-    /** What the cluster lacks to be healthy; empty if nothing. */
-    Optional<String> missing() {
+    /** Returns the reason why the cluster is not healthy, or empty if it is healthy. */
+    Optional<String> healthProblem() {
         Optional<SimNode> primary = primary();
         if (primary.isEmpty()) {
             return Optional.of("no node is the one primary; the leader key is held by "
-                    + store.holder().map(SimStore.Holder::node).orElse("nobody"));
+                    + dcs.holder().map(SimDcsServer.Holder::node).orElse("nobody"));
         }
-        if (!store.holder().map(SimStore.Holder::node).equals(primary.map(SimNode::name))) {
+        if (!dcs.holder().map(SimDcsServer.Holder::node).equals(primary.map(SimNode::name))) {
             return Optional.of("the primary " + primary.get().name() + " does not hold the leader key");
         }
         for (SimNode node : nodes) {
@@ -271,8 +279,8 @@ final class SimCluster {
             if (node != primary.get()
                     && !(pg.isReplica() && pg.streaming)
                     && !readsArchive
-                    && !isTwin(node, primary.get())) {
-                return Optional.of(node.name() + " does not stream: " + pg.folder + " " + pg.state
+                    && !hasDuplicateTimeline(node, primary.get())) {
+                return Optional.of(node.name() + " does not stream: " + pg.dataDir + " " + pg.state
                         + (pg.state == State.RUNNING
                                 ? " " + pg.role.map(Object::toString).orElse("")
                                 : "")
@@ -280,6 +288,6 @@ final class SimCluster {
                         + pg.upstream.map(u -> u.host()).orElse("nobody"));
             }
         }
-        return promise.missing(primary.get());
+        return syncGuarantee.healthProblem(primary.get());
     }
 }

@@ -1,6 +1,9 @@
 package org.pgregent.core.sim;
 
-/** Thrown by port calls when their simulated process ends. An Error, so that the agent's code does not catch it. */
+/**
+ * Unwinds the threads of a simulated process that has terminated. It is an Error, so that the agent's code does not
+ * catch it.
+ */
 final class SimCrash extends Error {
 
     private static final long serialVersionUID = 1L;

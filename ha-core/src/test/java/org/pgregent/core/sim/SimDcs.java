@@ -16,15 +16,15 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.dcs.testkit.MemoryStore;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
 
 /**
- * A process's connection to the store. Requests and answers can get lost independently: a write may be applied without an answer,
- * or applied late and in another order, after its sender gave up.
+ * An agent's connection to the simulated DCS. Requests and responses are lost independently: a write may be applied
+ * without a response, or applied late and out of order after its sender timed out.
  */
 final class SimDcs extends SimPort implements Dcs {
 
-    private final SimStore store;
+    private final SimDcsServer server;
     private final SimNetwork network;
     private final List<Runnable> watches = new ArrayList<>();
     private final List<Runnable> hints = new ArrayList<>();
@@ -34,9 +34,9 @@ final class SimDcs extends SimPort implements Dcs {
 
     SimDcs(SimNode node, SimProcess process) {
         super(node, process);
-        this.store = cluster.store();
+        this.server = cluster.dcs();
         this.network = cluster.network();
-        this.connection = node.lives();
+        this.connection = node.agentStarts();
     }
 
     private static final class Reply<T> {
@@ -47,50 +47,51 @@ final class SimDcs extends SimPort implements Dcs {
 
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
-        return call("read " + prefix, false, timeout, () -> store.readAll(prefix));
+        return call("read " + prefix, false, timeout, () -> server.readAll(prefix));
     }
 
     @Override
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
-        if (value.length > MemoryStore.VALUE_BYTES_MAX) {
+        if (value.length > MemoryDcsServer.VALUE_BYTES_MAX) {
             throw new DcsRefusedException("too large: " + key);
         }
         if (key.endsWith("/leader")) {
             requireAlive();
         }
-        SimStore.Sender sender = store.sender(node.name());
-        return call("put " + key, true, timeout, () -> store.put(sender, key, value, expect, lease));
+        SimDcsServer.Sender sender = server.sender(node.name());
+        return call("put " + key, true, timeout, () -> server.put(sender, key, value, expect, lease));
     }
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        SimStore.Sender sender = store.sender(node.name());
-        return call("delete " + key, true, timeout, () -> store.delete(sender, key, expect));
+        SimDcsServer.Sender sender = server.sender(node.name());
+        return call("delete " + key, true, timeout, () -> server.delete(sender, key, expect));
     }
 
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
-        // Read when the request is sent, because the request may arrive late.
+        // The DCS may answer a connection's first request with the previous agent's lease. Record now whether this is
+        // the first request, because a delayed request may reach the DCS after a later one.
         boolean given = !fresh;
         Lease lease = call(
                 "grant",
                 true,
                 timeout,
-                () -> store.grant(node.name(), connection, ttl, cluster.setup().resumesLeases(), given));
+                () -> server.grant(node.name(), connection, ttl, cluster.setup().resumesLeases(), given));
         fresh = false;
         return lease;
     }
 
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
-        return call("renew", true, timeout, () -> store.renew(lease));
+        return call("renew", true, timeout, () -> server.renew(lease));
     }
 
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
         call("revoke", true, timeout, () -> {
-            store.revoke(lease);
+            server.revoke(lease);
             return Boolean.TRUE;
         });
     }
@@ -104,22 +105,22 @@ final class SimDcs extends SimPort implements Dcs {
             throw new DcsIndeterminateException(what + " was interrupted");
         }
         long deadline = scheduler.now() + Math.max(0, timeout.toNanos());
-        if (store.refuses() && network.openBothWays(node.index(), network.store())) {
+        if (server.refuses() && network.openBothWays(node.index(), network.dcs())) {
             thread.sleep(Math.min(network.latency(), Math.max(0, timeout.toNanos())));
             throw new DcsUnavailableException("connection refused");
         }
         Reply<T> reply = new Reply<>();
-        if (network.open(node.index(), network.store())) {
+        if (network.open(node.index(), network.dcs())) {
             long late = !write
                     ? 0
                     : what.endsWith("/sync")
-                            ? cluster.faults().strikes().latenessOfSync(node)
-                            : cluster.faults().lateness();
+                            ? cluster.faults().callFaults().syncWriteDelay(node)
+                            : cluster.faults().writeDelay();
             // As in etcd and Consul, a renewal takes two round trips.
-            long out = network.storeDelay() / 2;
+            long out = network.dcsDelay() / 2;
             long back = what.equals("renew") ? 3 * out : out;
             scheduler.after(
-                    network.latency() + late + out, () -> store.arrive(() -> answer(thread, reply, back, operation)));
+                    network.latency() + late + out, () -> server.arrive(() -> answer(thread, reply, back, operation)));
         }
         while (!reply.done && scheduler.now() < deadline && !thread.isCancelled()) {
             thread.awaitUntil(deadline);
@@ -137,11 +138,11 @@ final class SimDcs extends SimPort implements Dcs {
     }
 
     private <T> void answer(SimThread thread, Reply<T> reply, long delay, Supplier<T> operation) {
-        if (!store.listensTo(node.name(), connection)) {
+        if (!server.listensTo(node.name(), connection)) {
             return;
         }
         T value = operation.get();
-        if (network.open(network.store(), node.index())) {
+        if (network.open(network.dcs(), node.index())) {
             scheduler.after(network.latency() + delay, () -> {
                 if (!reply.abandoned) {
                     reply.value = value;
@@ -155,7 +156,7 @@ final class SimDcs extends SimPort implements Dcs {
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
         requireAlive();
-        Runnable stop = store.watch(keys, () -> deliver(hint));
+        Runnable stop = server.watch(keys, () -> deliver(hint));
         watches.add(stop);
         hints.add(hint);
         return () -> {
@@ -166,7 +167,7 @@ final class SimDcs extends SimPort implements Dcs {
     }
 
     private void deliver(Runnable hint) {
-        if (!network.open(network.store(), node.index()) || chance.nextInt(20) == 0) {
+        if (!network.open(network.dcs(), node.index()) || chance.nextInt(20) == 0) {
             return;
         }
         process.deliver(network.latency(), hint);
@@ -175,14 +176,14 @@ final class SimDcs extends SimPort implements Dcs {
         }
     }
 
-    /** After a network fault every watch wakes its listener, because events may have been lost. */
+    /** Notifies all watch listeners after a network fault, because events may have been lost. */
     void reconnected() {
         for (Runnable hint : List.copyOf(hints)) {
             process.deliver(network.latency(), hint);
         }
     }
 
-    /** The process has ended, so its watches are removed. */
+    /** Closes the connection and removes its watches, for example when the process terminates. */
     void drop() {
         closed = true;
         List.copyOf(watches).forEach(Runnable::run);

@@ -12,7 +12,10 @@ import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Failsafe;
 
-/** {@code POST /failsafe} over the simulated network, and the note on the node's disk. A frozen agent answers when it goes on. */
+/**
+ * Simulates the {@code POST /failsafe} requests, and the file in which a node saves which primaries it has accepted. A
+ * frozen agent responds when it resumes.
+ */
 final class SimFailsafe extends SimPort implements Failsafe {
 
     SimFailsafe(SimNode node, SimProcess process) {
@@ -20,7 +23,7 @@ final class SimFailsafe extends SimPort implements Failsafe {
     }
 
     @Override
-    public void ask(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+    public void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
         requireAlive();
         Round round = new Round(members, call, done);
         round.send();
@@ -73,15 +76,15 @@ final class SimFailsafe extends SimPort implements Failsafe {
     }
 
     @Override
-    public Map<NodeName, Duration> noted() {
-        return cluster.failsafe().notes.getOrDefault(node.name(), Map.of());
+    public Map<NodeName, Duration> loadAccepted() {
+        return cluster.failsafe().savedAcceptances.getOrDefault(node.name(), Map.of());
     }
 
     @Override
-    public void note(Map<NodeName, Duration> accepted) throws IOException {
+    public void saveAccepted(Map<NodeName, Duration> accepted) throws IOException {
         if (node.postgres().diskFull() && !accepted.isEmpty()) {
             throw new IOException("No space left on device");
         }
-        cluster.failsafe().notes.put(node.name(), accepted);
+        cluster.failsafe().savedAcceptances.put(node.name(), accepted);
     }
 }

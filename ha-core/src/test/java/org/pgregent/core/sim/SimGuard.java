@@ -4,8 +4,9 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * The guard process of a machine. It outlives the agent. From D - G on it ends every postmaster of the data folder until it gets
- * a newer deadline: with SIGQUIT at D - G, with SIGKILL from D - G/2.
+ * The simulated guard process of a machine, which outlives the agent and kills PostgreSQL before the lease expires. The
+ * agent sends it the lease deadline and a "kill margin". Unless a later deadline arrives, the guard sends SIGQUIT one
+ * margin before the deadline, and SIGKILL half a margin before it.
  */
 final class SimGuard {
 
@@ -13,7 +14,7 @@ final class SimGuard {
     private final SimCluster cluster;
     private final SimNode node;
     private final Scheduler scheduler;
-    /** Set by mutants. */
+    /** Enables a deliberate bug: the guard sends SIGQUIT only when the lease expires, instead of shortly before. */
     boolean waitsForTheDeadline;
 
     boolean believed;
@@ -37,7 +38,7 @@ final class SimGuard {
         return alive;
     }
 
-    /** Distinguishes this guard from earlier ones on the same machine. */
+    /** Returns a number that distinguishes this guard process from earlier ones on the same machine. */
     int number() {
         return number;
     }
@@ -46,12 +47,19 @@ final class SimGuard {
         return alive ? deadline : Optional.empty();
     }
 
-    /** D - B for the deadline D that the guard knows. B is twice the kill margin G. */
+    /**
+     * Returns the time at which the agent itself must stop PostgreSQL. It lies twice as far before the lease deadline
+     * as the guard's SIGQUIT.
+     */
     Optional<Long> stopAtNanos() {
         return deadlineNanos().map(d -> d - 2 * marginNanos);
     }
 
-    /** The guard runs, and it is armed if its PostgreSQL is primary or being promoted. So the machine survives one more fault. */
+    /**
+     * Returns whether the guard process could fence this node if the agent failed now. The guard must be running and,
+     * if PostgreSQL is a primary or being promoted, must know when the lease expires. The simulator crashes or freezes
+     * the agent only while this is true.
+     */
     boolean isSound() {
         return alive && (believed || deadline.isPresent() || !node.postgres().isPrimaryOrBecoming());
     }
@@ -80,8 +88,8 @@ final class SimGuard {
         long now = ++epoch;
         watchdog.resetAt(node.clock().trueTime(deadlineNanos) - marginNanos / 4);
         long atQuit = node.clock().trueTime(deadlineNanos) - (waitsForTheDeadline ? 0 : marginNanos);
-        scheduler.at(atQuit + chance(20), () -> unlessNewer(now, this::ask));
-        scheduler.at(atQuit + marginNanos / 2, () -> unlessNewer(now, this::insist));
+        scheduler.at(atQuit + chance(20), () -> unlessNewer(now, this::sendSigquit));
+        scheduler.at(atQuit + marginNanos / 2, () -> unlessNewer(now, this::sendSigkill));
         return true;
     }
 
@@ -107,12 +115,12 @@ final class SimGuard {
         });
     }
 
-    /** SIGQUIT: PostgreSQL ends soon, unless it hangs. */
-    private void ask() {
+    /** Sends SIGQUIT. PostgreSQL exits shortly afterwards, unless it hangs. */
+    private void sendSigquit() {
         PgServer pg = node.postgres();
         if (pg.isAlive()) {
             cluster.trace().add(node.name(), "guard: SIGQUIT, the deadline is near");
-            cluster.ledger().guardHadTo(node);
+            cluster.ledger().guardIntervened(node);
             if (pg.slowUntil <= scheduler.now()) {
                 long took = 5 * MILLI + Math.floorMod(cluster.chance().nextLong(), Math.max(1, marginNanos / 4));
                 endAfter(took, pg.postmaster, "SIGQUIT of the guard");
@@ -120,7 +128,10 @@ final class SimGuard {
         }
     }
 
-    /** A newer deadline does not take back a signal that was sent. */
+    /**
+     * Terminates the postmaster after a delay, even if the deadline is extended meanwhile, because a signal cannot be
+     * taken back.
+     */
     private void endAfter(long nanos, long postmaster, String why) {
         scheduler.after(
                 nanos,
@@ -131,8 +142,11 @@ final class SimGuard {
                 }));
     }
 
-    /** SIGKILL: PostgreSQL commits nothing from now on, but the kernel needs a while to clear away a large process. */
-    private void insist() {
+    /**
+     * Sends SIGKILL. PostgreSQL commits nothing from now on, but the kernel needs some time to tear down a large
+     * process.
+     */
+    private void sendSigkill() {
         if (node.postgres().isAlive()) {
             cluster.trace().add(node.name(), "guard: SIGKILL");
             node.postgres().killedPostmaster = node.postgres().postmaster;
@@ -143,7 +157,9 @@ final class SimGuard {
         }
     }
 
-    /** A postmaster was started. If the deadline is over, the guard ends it soon. */
+    /**
+     * Called when a postmaster starts. If the deadline has expired, the guard kills that postmaster shortly afterwards.
+     */
     void sawPostmaster() {
         if (isExpired()) {
             long then = epoch;

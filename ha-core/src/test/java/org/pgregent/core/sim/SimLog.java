@@ -13,8 +13,8 @@ import org.slf4j.spi.MDCAdapter;
 import org.slf4j.spi.SLF4JServiceProvider;
 
 /**
- * The SLF4J provider of this module's tests. The agent logs at level ERROR when a rule or a task throws, and goes on. In a
- * simulation such a line is a violation. Other levels are off.
+ * The SLF4J provider of this module's tests. It fails the running simulation on any line at level ERROR, because the
+ * agent only logs unexpected exceptions from its rules and tasks and then continues. All other levels are disabled.
  */
 public final class SimLog implements SLF4JServiceProvider {
 
@@ -43,7 +43,7 @@ public final class SimLog implements SLF4JServiceProvider {
 
     @Override
     public void initialize() {
-        // nothing to set up
+        // There is nothing to initialize.
     }
 
     private static final class ErrorLogger extends LegacyAbstractLogger implements Logger {
@@ -88,8 +88,8 @@ public final class SimLog implements SLF4JServiceProvider {
         protected void handleNormalizedLoggingCall(
                 Level level, Marker marker, String pattern, Object[] arguments, Throwable thrown) {
             String message = MessageFormatter.basicArrayFormat(pattern, arguments);
-            // A marker is a word before the message. "configuration" marks what an operator has to correct, not an
-            // error of the agent.
+            // Ignore errors with the SLF4J marker "configuration", which appears as a prefix of the message. They
+            // report a setting that an operator must correct, not a bug in the agent.
             if (message.startsWith("configuration ")) {
                 return;
             }

@@ -2,26 +2,29 @@ package org.pgregent.core.sim;
 
 import java.util.SplittableRandom;
 
-/** Which nodes reach each other, for each direction, and how long a message takes. The last index is the store's. */
+/**
+ * The simulated network: tracks connectivity in each direction and the message latency. Nodes are addressed by index,
+ * and the last index is the DCS.
+ */
 final class SimNetwork {
 
     private final Scheduler scheduler;
     private final SplittableRandom chance;
     private final long[][] cutUntil;
-    private final int store;
+    private final int dcs;
     private long slowUntil;
-    private long storeSlowUntil;
-    private long storeRoundTrip;
+    private long dcsSlowUntil;
+    private long dcsRoundTrip;
 
     SimNetwork(Scheduler scheduler, SplittableRandom chance, int nodes) {
         this.scheduler = scheduler;
         this.chance = chance;
-        this.store = nodes;
+        this.dcs = nodes;
         this.cutUntil = new long[nodes + 1][nodes + 1];
     }
 
-    int store() {
-        return store;
+    int dcs() {
+        return dcs;
     }
 
     void cut(int from, int to, long until) {
@@ -32,18 +35,18 @@ final class SimNetwork {
         slowUntil = until;
     }
 
-    void slowStore(long roundTrip, long until) {
-        storeRoundTrip = roundTrip;
-        storeSlowUntil = until;
+    void slowDcs(long roundTrip, long until) {
+        dcsRoundTrip = roundTrip;
+        dcsSlowUntil = until;
     }
 
-    /** What a slow DCS adds to each round trip now. */
-    long storeDelay() {
-        return storeSlowUntil > scheduler.now() ? storeRoundTrip : 0;
+    /** Returns the delay in nanoseconds that a slow DCS currently adds to each round trip. */
+    long dcsDelay() {
+        return dcsSlowUntil > scheduler.now() ? dcsRoundTrip : 0;
     }
 
     void heal() {
-        storeSlowUntil = 0;
+        dcsSlowUntil = 0;
         slowUntil = 0;
         for (long[] row : cutUntil) {
             java.util.Arrays.fill(row, 0);
@@ -69,7 +72,7 @@ final class SimNetwork {
         return false;
     }
 
-    /** Mostly about a millisecond; up to some seconds while the network is slow. */
+    /** Returns a random message latency in nanoseconds: usually about 1 ms, and up to 3 s while the network is slow. */
     long latency() {
         if (slowUntil > scheduler.now() && chance.nextInt(3) == 0) {
             return chance.nextLong(3_000_000_000L);

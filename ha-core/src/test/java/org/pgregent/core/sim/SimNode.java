@@ -6,13 +6,13 @@ import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.LocalNode;
-import org.pgregent.core.agent.OrderBoard;
+import org.pgregent.core.agent.PendingRequests;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Tags;
 
-/** A machine: its clocks, its PostgreSQL, its guard and its agent, which may be restarted many times. */
+/** A simulated machine with its clocks, PostgreSQL server, guard and agent. The agent may be restarted many times. */
 final class SimNode {
 
     private final SimCluster cluster;
@@ -27,23 +27,25 @@ final class SimNode {
     private Optional<SimThread> loop = Optional.empty();
     private boolean poked;
     private boolean mayRestart = true;
-    private int lives;
+    private int agentStarts;
 
-    /** See {@link Fault#NO_THREADS}. */
+    /** The time until which the agent cannot create threads. See {@link Fault#NO_THREADS}. */
     long noThreadsUntil;
 
-    /** The agent is down, or about to end, because of a fault or a person. */
+    /** Whether the agent is down or about to exit because of a fault or an operator. */
     private boolean disturbed;
 
     private long frozenUntil;
     private long upSince;
-    private long passBegan = Long.MAX_VALUE;
+    private long cycleBegan = Long.MAX_VALUE;
     private long forbiddenAt = -1_000_000_000_000L;
-    private String said = "";
+    private String lastReason = "";
     private String lostRace = "";
     private long lostRaceAt;
 
-    /** The path in the agent's configuration file. An operator may have mistyped it. */
+    /**
+     * The DCS path (namespace and scope) in the agent's configuration file. A test may change it to simulate a typo.
+     */
     String basePath = SimCluster.BASE;
 
     SimNode(SimCluster cluster, int index) {
@@ -95,8 +97,8 @@ final class SimNode {
         return dcs;
     }
 
-    /** {@code pre_promote} refused the promotion. */
-    void forbade() {
+    /** Records that {@code pre_promote} refused the promotion. */
+    void promotionRefused() {
         forbiddenAt = cluster.scheduler().now();
     }
 
@@ -104,55 +106,66 @@ final class SimNode {
         return cluster.setup().tags().get(index);
     }
 
-    /** {@code pre_promote} or a tag keeps this node from leading, even if it has the most WAL. */
+    /**
+     * Returns whether {@code pre_promote} or a tag keeps this node from becoming leader, even if it has the most WAL.
+     */
     boolean isForbidden() {
         return tags().noFailover()
                 || cluster.scheduler().now() - forbiddenAt
                         < cluster.setup().ttl().toNanos() + 10_000_000_000L;
     }
 
-    /** How many agents were started on this machine. */
-    int lives() {
-        return lives;
+    /** Returns how often an agent was started on this machine. */
+    int agentStarts() {
+        return agentStarts;
     }
 
-    /** For how long the agent has been running without a freeze; zero if it is down or frozen. */
+    /** Returns the time since the agent started or resumed from its last freeze, or zero if it is down or frozen. */
     long upNanos() {
         return agentAnswers()
                 ? cluster.scheduler().now() - Math.max(upSince, process.get().frozenUntil())
                 : 0;
     }
 
-    /** Whether the running agent has made a decision. */
+    /** Returns whether the running agent has made at least one decision. */
     boolean hasDecided() {
-        return !said.isEmpty();
+        return !lastReason.isEmpty();
     }
 
-    /** Whether the reason of its last decision contains these words. While it asks the members again, that of the last race counts. */
-    boolean says(String words) {
-        boolean asksAgain = said.contains("answers") && cluster.scheduler().now() - lostRaceAt < 5_000_000_000L;
-        return (asksAgain ? lostRace : said).contains(words);
+    /**
+     * Returns whether the reason for the agent's last decision contains {@code text}.
+     *
+     * <p>An agent that loses a leader election keeps querying the other members, and meanwhile its reason only says
+     * that it waits for their answers. For up to 5 s after the loss, this method then searches the reason for the loss
+     * instead.
+     */
+    boolean reports(String text) {
+        boolean asksAgain =
+                lastReason.contains("answers") && cluster.scheduler().now() - lostRaceAt < 5_000_000_000L;
+        return (asksAgain ? lostRace : lastReason).contains(text);
     }
 
-    String said() {
-        return said;
+    String lastReason() {
+        return lastReason;
     }
 
     boolean agentAnswers() {
         return process().map(p -> !p.isFrozen()).orElse(false) && !isFrozen();
     }
 
-    /** The agent runs, and its current HA cycle is not held up. */
+    /** Returns whether the agent is running and its current HA cycle has taken less than 300 ms. */
     boolean isPrompt() {
-        return agentAnswers() && hasDecided() && passBegan > cluster.scheduler().now() - 300_000_000L;
+        return agentAnswers()
+                && hasDecided()
+                && cycleBegan > cluster.scheduler().now() - 300_000_000L;
     }
 
-    /** The whole machine stands still. */
+    /** Returns whether the whole machine is frozen. */
     boolean isFrozen() {
         return frozenUntil - cluster.scheduler().now() > 0;
     }
 
-    /** Frozen for so long that its connections break. */
+    /** Returns whether the machine is frozen for so long that its connections break. */
     boolean isFrozenForLong() {
         return frozenUntil - cluster.scheduler().now() > 5_000_000_000L;
     }
@@ -179,16 +192,16 @@ final class SimNode {
             disturbed = false;
             cluster.liveness().disturbed();
         }
-        lives++;
+        agentStarts++;
         upSince = cluster.scheduler().now();
         mayRestart = true;
-        SimProcess life = new SimProcess(cluster.scheduler(), name() + "." + lives);
+        SimProcess life = new SimProcess(cluster.scheduler(), name() + "." + agentStarts);
         process = Optional.of(life);
         cluster.trace().add(name(), "agent: started");
-        loop = Optional.of(life.start("loop", () -> live(life)));
+        loop = Optional.of(life.start("loop", () -> runAgent(life)));
     }
 
-    private void live(SimProcess life) {
+    private void runAgent(SimProcess life) {
         SimDcs connection = new SimDcs(this, life);
         dcs = Optional.of(connection);
         SplittableRandom chance = cluster.chance().split();
@@ -197,7 +210,7 @@ final class SimNode {
                 new Ports(
                         connection,
                         new SimPostgres(this, life),
-                        new SimDeadman(this, life),
+                        new SimGuardClient(this, life),
                         new SimPeers(this, life),
                         new SimFailsafe(this, life),
                         clock.seenBy(life),
@@ -208,21 +221,21 @@ final class SimNode {
         SimAgent mine = cluster.maker().make(local(), ports);
         agent = Optional.of(mine);
         SimThread thread = cluster.scheduler().current();
-        while (mine.ended().isEmpty()) {
+        while (mine.exitReason().isEmpty()) {
             poked = false;
-            passBegan = cluster.scheduler().now();
+            cycleBegan = cluster.scheduler().now();
             Duration sleep = mine.step();
-            passBegan = Long.MAX_VALUE;
-            tell(mine.sentence());
+            cycleBegan = Long.MAX_VALUE;
+            recordReason(mine.reason());
             mine.voluntaryAction().ifPresent(action -> Availability.check(this, action));
             mine.rule().ifPresent(cluster.rulesThatDecided()::add);
             cluster.decisions().add(name(), mine.action());
-            if (!poked && mine.ended().isEmpty()) {
+            if (!poked && mine.exitReason().isEmpty()) {
                 thread.awaitUntil(cluster.scheduler().now() + Math.max(1_000_000L, sleep.toNanos()));
             }
             thread.sleep(50_000L);
         }
-        cluster.trace().add(name(), "agent: ended, " + mine.ended().orElseThrow());
+        cluster.trace().add(name(), "agent: ended, " + mine.exitReason().orElseThrow());
         endAgent();
         restartLater(Duration.ofSeconds(5));
     }
@@ -234,13 +247,13 @@ final class SimNode {
         }
     }
 
-    private void tell(String sentence) {
+    private void recordReason(String sentence) {
         if (sentence.contains("not the healthiest")) {
             lostRace = sentence;
             lostRaceAt = cluster.scheduler().now();
         }
-        if (!sentence.equals(said)) {
-            said = sentence;
+        if (!sentence.equals(lastReason)) {
+            lastReason = sentence;
             cluster.trace().add(name(), "pass: " + sentence);
         }
     }
@@ -254,13 +267,13 @@ final class SimNode {
         });
     }
 
-    /** The agent's process ends, even in the middle of an action. PostgreSQL and the guard go on. */
+    /** Terminates the agent's process, even in the middle of an action. PostgreSQL and the guard keep running. */
     void endAgent() {
         dcs.ifPresent(SimDcs::drop);
         dcs = Optional.empty();
         agent = Optional.empty();
         postgres.exitHint = () -> {};
-        said = "";
+        lastReason = "";
         process.ifPresent(SimProcess::end);
     }
 
@@ -278,7 +291,7 @@ final class SimNode {
         endAgent();
     }
 
-    /** The machine loses power. */
+    /** Simulates a power failure of this machine. */
     void crashMachine() {
         disturb();
         cluster.trace().add(name(), "FAULT machine crashes");
@@ -299,19 +312,22 @@ final class SimNode {
         });
     }
 
-    /** Without an agent the order is lost, like a request to a closed port. */
-    void order(NodeOrder order, Consumer<OrderBoard.Answer> asker) {
-        agent.filter(a -> agentAnswers()).ifPresent(a -> a.order(order, asker));
+    /**
+     * Submits an operator's request. If the agent is down or frozen, the request is lost, as if the REST API port were
+     * closed.
+     */
+    void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {
+        agent.filter(a -> agentAnswers()).ifPresent(a -> a.submit(order, asker));
     }
 
-    /** Whether the agent's last decision was to release the leader key for its successor. */
+    /** Returns whether the agent's last decision was to release the leader key for a successor. */
     boolean handsOver() {
         return agent.map(SimAgent::handsOver).orElse(false);
     }
 
-    /** Whether the agent is ending while another member could lead. */
-    boolean endsAmongOthers() {
-        return agent.map(SimAgent::endsAmongOthers).orElse(false);
+    /** Returns whether the agent is shutting down while another member could become leader. */
+    boolean shutsDownWithSuccessor() {
+        return agent.map(SimAgent::shutsDownWithSuccessor).orElse(false);
     }
 
     void heal() {
@@ -346,7 +362,7 @@ final class SimNode {
                 "http://" + name + ":8008/patroni",
                 tags(),
                 Optional.of(dynamic),
-                lives > 1 ? Optional.of(dynamic) : Optional.empty(),
+                agentStarts > 1 ? Optional.of(dynamic) : Optional.empty(),
                 cluster.setup().shortestTtl());
     }
 }

@@ -11,23 +11,23 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.sim.PgServer.State;
 
-/** The REST interfaces of the other agents. An agent that runs answers from a fresh look at its PostgreSQL. */
+/** Simulates the REST APIs of the other agents. A running agent responds with the current state of its PostgreSQL. */
 final class SimPeers extends SimPort implements Peers {
 
     SimPeers(SimNode node, SimProcess process) {
         super(node, process);
     }
 
-    private static final class Asking {
+    private static final class PendingQuery {
         private final List<PeerAnswer> answers = new ArrayList<>();
         private int missing;
         private boolean closed;
     }
 
     @Override
-    public void ask(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) {
+    public void query(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) {
         requireAlive();
-        Asking asking = new Asking();
+        PendingQuery asking = new PendingQuery();
         asking.missing = peers.size();
         for (Peer peer : peers) {
             asking.answers.add(PeerAnswer.unreachable(peer.name()));
@@ -42,7 +42,7 @@ final class SimPeers extends SimPort implements Peers {
         process.deliver(peers.isEmpty() ? 1 : timeout.toNanos(), () -> finish(asking, done));
     }
 
-    private void arrive(SimNode other, int place, Asking asking, Consumer<List<PeerAnswer>> done) {
+    private void arrive(SimNode other, int place, PendingQuery asking, Consumer<List<PeerAnswer>> done) {
         if (other.isFrozen()) {
             other.whenThawed(() -> arrive(other, place, asking, done));
             return;
@@ -62,7 +62,7 @@ final class SimPeers extends SimPort implements Peers {
         }
     }
 
-    private void finish(Asking asking, Consumer<List<PeerAnswer>> done) {
+    private void finish(PendingQuery asking, Consumer<List<PeerAnswer>> done) {
         if (!asking.closed) {
             asking.closed = true;
             done.accept(List.copyOf(asking.answers));
@@ -74,7 +74,7 @@ final class SimPeers extends SimPort implements Peers {
         if (pg.state == State.STOPPED) {
             return PeerAnswer.down(other.localName());
         }
-        // As over HTTP, an answer without a WAL position counts as no answer.
+        // As in the real HTTP client, a response without a WAL position counts as no response.
         if (pg.role.isEmpty() || !pg.reportsPosition()) {
             return PeerAnswer.unreachable(other.localName());
         }
@@ -82,7 +82,7 @@ final class SimPeers extends SimPort implements Peers {
                 other.localName(),
                 true,
                 pg.role.equals(Optional.of(Role.PRIMARY)),
-                Optional.of(pg.sync.toldPosition()),
+                Optional.of(pg.sync.reportedPosition()),
                 Optional.of(new Timeline(pg.wal.branch().timeline())),
                 other.tags(),
                 pg.isUnreadable()

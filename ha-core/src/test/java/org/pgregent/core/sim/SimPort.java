@@ -2,7 +2,10 @@ package org.pgregent.core.sim;
 
 import java.util.SplittableRandom;
 
-/** The base of all simulated ports. At the beginning and end of every call the process may freeze or crash. */
+/**
+ * The base class of the simulated ports (the agent's interfaces to the DCS, PostgreSQL, the guard and so on). The agent
+ * may freeze or crash at the beginning and end of every call.
+ */
 abstract class SimPort {
 
     final SimCluster cluster;
@@ -19,18 +22,18 @@ abstract class SimPort {
         this.chance = cluster.chance();
     }
 
-    /** Begins a call, which takes up to {@code nanosMax}. Returns the calling thread. */
+    /** Begins a call: may inject a fault, then sleeps for up to {@code nanosMax}. Returns the calling thread. */
     SimThread enter(String call, long nanosMax) {
         requireAlive();
         SimThread thread = scheduler.current();
-        cluster.faults().strikes().at(node, process, call);
+        cluster.faults().callFaults().at(node, process, call);
         thread.sleep(1 + (nanosMax > 1 ? chance.nextLong(nanosMax) : 0));
         return thread;
     }
 
-    /** Ends a call. If the process crashes here, the call had its effect but the caller does not learn of it. */
+    /** Finishes a call. If a crash is injected here, the call has taken effect but the caller never sees the result. */
     void leave(SimThread thread, String call) {
-        cluster.faults().strikes().at(node, process, call);
+        cluster.faults().callFaults().at(node, process, call);
         thread.sleep(1);
     }
 

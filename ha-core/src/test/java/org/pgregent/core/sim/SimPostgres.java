@@ -18,14 +18,17 @@ import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.sim.PgServer.State;
 
-/** A process's commands to the {@link PgServer} of its machine. Like pg_ctl, it sends a command and then polls for the result. */
+/**
+ * Executes an agent's commands on the {@link PgServer} of its machine. Like pg_ctl, it sends a command and then polls
+ * for the result.
+ */
 final class SimPostgres extends SimPort implements Postgres {
 
     private static final long POLL = 100_000_000L;
     private static final long MILLI = 1_000_000L;
 
-    /** How long the agent waits for the answer to a query, as in the adapter for real servers. */
-    private static final long QUESTION = 2000 * MILLI;
+    /** The query timeout, which is the same as in the real PostgreSQL adapter. */
+    private static final long QUERY_TIMEOUT = 2000 * MILLI;
 
     private final PgServer pg;
     private Optional<String> configuration = Optional.empty();
@@ -39,7 +42,7 @@ final class SimPostgres extends SimPort implements Postgres {
     public PostgresView observe(Duration timeout) {
         SimThread thread = enter("observe", 4 * MILLI);
         if (pg.isSilent() && !pg.rejectsAgent()) {
-            thread.sleep(Math.min(QUESTION, timeout.toNanos()));
+            thread.sleep(Math.min(QUERY_TIMEOUT, timeout.toNanos()));
         }
         PostgresView view = PgViews.of(node, configuration);
         thread.sleep(chance.nextLong(4 * MILLI));
@@ -50,7 +53,7 @@ final class SimPostgres extends SimPort implements Postgres {
     public void initialize(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
         SimThread thread = enter("initdb", 20 * MILLI);
         requireFillable("initdb");
-        pg.folder = DataDir.UNFINISHED;
+        pg.dataDir = DataDir.UNFINISHED;
         boolean fails = cluster.faults().isOn() && chance.nextInt(4) == 0;
         work(thread, "initdb", 800 * MILLI, 2500 * MILLI, timeout, () -> !fails);
         pg.initialized(cluster.newSystemId());
@@ -76,7 +79,7 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         SimThread thread = enter(what, 30 * MILLI);
         interruptible(thread);
-        if (pg.folder != DataDir.PRESENT || pg.isUnreadable()) {
+        if (pg.dataDir != DataDir.PRESENT || pg.isUnreadable()) {
             throw new PostgresException("there is no data folder to start");
         }
         if (pg.state == State.STOPPING || (pg.isAlive() && primary == pg.standbySignal)) {
@@ -135,8 +138,8 @@ final class SimPostgres extends SimPort implements Postgres {
         }
         pg.promote(next.number());
         long postmaster = pg.postmaster;
-        Duration patience = pg.standsStill ? standstill : Duration.ofDays(1);
-        await(thread, "promote", patience, () -> !pg.promoting);
+        Duration timeout = pg.replayStalled ? standstill : Duration.ofDays(1);
+        await(thread, "promote", timeout, () -> !pg.promoting);
         if (pg.postmaster != postmaster || pg.state != State.RUNNING || !pg.role.equals(Optional.of(Role.PRIMARY))) {
             throw new PostgresException("the postmaster ended during the promotion");
         }
@@ -144,13 +147,13 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public boolean wasAskedToPromote() {
+    public boolean isPromotionRequested() {
         return pg.promoting;
     }
 
     @Override
-    public Optional<String> notedCluster() {
-        return pg.noted;
+    public Optional<String> recordedCluster() {
+        return pg.recordedCluster;
     }
 
     @Override
@@ -159,11 +162,11 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void noteCluster(String cluster) throws PostgresException {
+    public void recordCluster(String cluster) throws PostgresException {
         if (pg.diskFull()) {
             throw new PostgresException("no space left on device");
         }
-        pg.noted = Optional.of(cluster);
+        pg.recordedCluster = Optional.of(cluster);
     }
 
     @Override
@@ -192,13 +195,13 @@ final class SimPostgres extends SimPort implements Postgres {
         Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no backup to copy from"));
         SimThread thread = enter("clone", 30 * MILLI);
         requireFillable("clone");
-        pg.sync.freshCopy = settings.synchronous().isPresent();
+        pg.sync.newClone = settings.synchronous().isPresent();
         SimNode from = cluster.node(source.host());
-        pg.folder = DataDir.UNFINISHED;
+        pg.dataDir = DataDir.UNFINISHED;
         work(thread, "pg_basebackup", 1500 * MILLI, 6000 * MILLI, timeout, () -> serves(from));
         pg.copied(from.postgres(), from.postgres().control);
-        if (cluster.promise().isActive()) {
-            // As from an older backup.
+        if (cluster.syncGuarantee().isActive()) {
+            // Move the WAL position back, as if the clone came from an older backup.
             pg.wal = pg.wal.backTo((pg.wal.branch().start() + pg.wal.lsn() + 1) / 2);
         }
         cluster.trace().add(node.name(), "postgres: cloned from " + from.name() + " at " + pg.wal);
@@ -206,7 +209,7 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void requireAnswerOf(PostgresSettings settings, Upstream other, Duration timeout)
+    public void requireReachable(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException {
         SimThread thread = enter("ask whether it is there", 30 * MILLI);
         SimNode there = cluster.node(other.host());
@@ -220,7 +223,7 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("compare", 30 * MILLI);
         SimNode other = cluster.node(leader.host());
         work(thread, "asking the leader", 5 * MILLI, 100 * MILLI, timeout, () -> serves(other));
-        if (pg.folder != DataDir.PRESENT) {
+        if (pg.dataDir != DataDir.PRESENT) {
             throw new PostgresException("there is no data directory to compare");
         }
         boolean same = pg.systemId.equals(other.postgres().systemId) && pg.wal.isPrefixOf(other.postgres().wal);
@@ -232,7 +235,7 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         SimThread thread = enter("rewind", 30 * MILLI);
         SimNode from = cluster.node(leader.host());
-        if (pg.isAlive() || pg.folder != DataDir.PRESENT) {
+        if (pg.isAlive() || pg.dataDir != DataDir.PRESENT) {
             throw new PostgresException("pg_rewind: target server must be shut down");
         }
         if (!pg.control.startsWith("shut down")) {
@@ -256,16 +259,18 @@ final class SimPostgres extends SimPort implements Postgres {
         } else if (from.postgres().isCheckpointed()) {
             cluster.trace().add(node.name(), "postgres: rewound from " + pg.wal + " to " + from.postgres().wal);
             pg.copied(from.postgres(), "in archive recovery");
-            pg.sync.freshCopy |= settings.synchronous().isPresent();
+            pg.sync.newClone |= settings.synchronous().isPresent();
         } else {
-            // pg_rewind reads the source's timeline from its last checkpoint, so it finds no difference.
+            // pg_rewind reads the source's timeline from its last checkpoint. The source has not checkpointed since its
+            // promotion, so pg_rewind sees the same timeline on both sides and does nothing.
             cluster.trace().add(node.name(), "postgres: pg_rewind saw the source on its old timeline and did nothing");
         }
         leave(thread, "rewind");
     }
 
     @Override
-    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException {
+    public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout)
+            throws PostgresException, InterruptedException {
         SimThread thread = enter("single-user mode", 30 * MILLI);
         requireStopped("single-user mode");
         work(thread, "pg_waldump", 10 * MILLI, 300 * MILLI, timeout, () -> true);
@@ -283,7 +288,7 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("set aside", 30 * MILLI);
         requireStopped("set aside");
         interruptible(thread);
-        cluster.ledger().folderGone(node, false);
+        cluster.ledger().dataDirectoryGone(node, false);
         pg.emptied();
     }
 
@@ -292,7 +297,7 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("remove data", 30 * MILLI);
         requireStopped("remove data");
         interruptible(thread);
-        cluster.ledger().folderGone(node, true);
+        cluster.ledger().dataDirectoryGone(node, true);
         pg.emptied();
     }
 
@@ -325,20 +330,20 @@ final class SimPostgres extends SimPort implements Postgres {
         interruptible(enter("admit clients", 20 * MILLI));
         pg.sync.clientsHeld = false;
         if (pg.acceptsWrites()) {
-            cluster.promise().admitsClients(node);
+            cluster.syncGuarantee().admitsClients(node);
         }
     }
 
     @Override
-    public void endSenders(List<Integer> pids, Duration timeout) throws PostgresException {
+    public void terminateSenders(List<Integer> pids, Duration timeout) throws PostgresException {
         requireAnswer(enter("end senders", 20 * MILLI));
-        pg.sync.end(pids);
+        pg.sync.terminateSenders(pids);
     }
 
     @Override
-    public void noteCaughtUp() {
+    public void markCaughtUp() {
         enter("caught up", 5 * MILLI);
-        pg.sync.freshCopy = false;
+        pg.sync.newClone = false;
     }
 
     @Override
@@ -389,13 +394,13 @@ final class SimPostgres extends SimPort implements Postgres {
 
     private void requireAnswer(SimThread thread) throws PostgresException {
         if (pg.isSilent()) {
-            thread.sleep(QUESTION);
+            thread.sleep(QUERY_TIMEOUT);
             throw new PostgresException("PostgreSQL does not answer");
         }
     }
 
     private void requireFillable(String what) throws PostgresException {
-        if (pg.isUnreadable() || pg.folder != DataDir.EMPTY && pg.folder != DataDir.UNFINISHED) {
+        if (pg.isUnreadable() || pg.dataDir != DataDir.EMPTY && pg.dataDir != DataDir.UNFINISHED) {
             throw new PostgresException(what + ": the data folder is not empty");
         }
         if (pg.diskFull()) {
@@ -428,7 +433,9 @@ final class SimPostgres extends SimPort implements Postgres {
         }
     }
 
-    /** Runs a program for a while. It fails if the condition ends meanwhile. */
+    /**
+     * Simulates an external program that runs for a random time. It fails as soon as {@code possible} returns false.
+     */
     private void work(
             SimThread thread, String what, long nanosMin, long nanosMax, Duration timeout, BooleanSupplier possible)
             throws PostgresException, InterruptedException {
@@ -445,7 +452,7 @@ final class SimPostgres extends SimPort implements Postgres {
             if (scheduler.now() - begun >= timeout.toNanos()) {
                 throw new PostgresException(what + " did not end within " + timeout.toMillis() + " ms");
             }
-            cluster.faults().strikes().at(node, process, what);
+            cluster.faults().callFaults().at(node, process, what);
             thread.awaitUntil(Math.min(end, scheduler.now() + 5 * POLL));
         }
     }

@@ -3,7 +3,7 @@ package org.pgregent.core.sim;
 import java.util.ArrayList;
 import java.util.List;
 
-/** One run of an agent: its threads freeze and end together. */
+/** A simulated agent process, from its start to its exit. All its threads freeze and terminate together. */
 final class SimProcess {
 
     private final Scheduler scheduler;
@@ -35,8 +35,8 @@ final class SimProcess {
         return frozenUntil;
     }
 
-    /** How much of the time since then the process was frozen. */
-    long sleptSince(long nanos) {
+    /** Returns how long the process was frozen after the given time, counting only its latest freeze. */
+    long frozenNanosSince(long nanos) {
         return Math.max(0, Math.min(frozenUntil, scheduler.now()) - Math.max(frozenFrom, nanos));
     }
 
@@ -48,7 +48,7 @@ final class SimProcess {
         frozenUntil = Math.max(frozenUntil, nanos);
     }
 
-    /** Ends a freeze early, and runs what was delayed until its end. */
+    /** Resumes the process early and runs the actions that the freeze has delayed. */
     void thaw() {
         boolean early = isFrozen();
         frozenUntil = scheduler.now();
@@ -58,7 +58,7 @@ final class SimProcess {
         heldUp.clear();
     }
 
-    /** Runs {@code goOn} if the freeze ends early. */
+    /** Registers an action to run if {@link #thaw} resumes the process early. */
     void whenThawedEarly(Runnable goOn) {
         heldUp.add(goOn);
     }
@@ -71,7 +71,7 @@ final class SimProcess {
         return started;
     }
 
-    /** Ends the process. Its threads unwind at this moment of simulated time, before any other event. */
+    /** Terminates the process. Its threads unwind at the current simulated time, before any other event. */
     void end() {
         if (alive) {
             alive = false;
@@ -80,7 +80,8 @@ final class SimProcess {
     }
 
     /**
-     * Delivers an event from outside (a hint, an answer). It is dropped if the process has ended, and delayed while it is frozen.
+     * Delivers an external event, such as a watch notification or a response. The event is dropped if the process has
+     * terminated, and delayed while it is frozen.
      */
     void deliver(long delayNanos, Runnable news) {
         scheduler.after(delayNanos, () -> {

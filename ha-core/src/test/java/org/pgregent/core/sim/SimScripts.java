@@ -7,7 +7,7 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 
-/** The users' scripts and callbacks. While there are faults, some are slow, fail, or hang. */
+/** Simulates the user's scripts and callbacks. While faults are injected, some scripts are slow, fail or hang. */
 final class SimScripts extends SimPort implements Scripts {
 
     private static final long MILLI = 1_000_000L;
@@ -19,17 +19,17 @@ final class SimScripts extends SimPort implements Scripts {
     }
 
     @Override
-    public void tell(PostgresSettings settings, Callback callback) {
+    public void runCallback(PostgresSettings settings, Callback callback) {
         requireAlive();
         cluster.trace()
                 .add(
                         node.name(),
                         "callback: " + callback.event().key() + " "
-                                + callback.role().word());
+                                + callback.role().patroniName());
     }
 
     @Override
-    public void askToPromote(PostgresSettings settings, Duration timeout)
+    public void runPrePromote(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
         if (settings.command("pre_promote").isEmpty()) {
             return;
@@ -40,7 +40,7 @@ final class SimScripts extends SimPort implements Scripts {
         boolean fails = cluster.faults().isOn() && chance.nextInt(3) == 0;
         if (fails || scheduler.now() >= end) {
             cluster.trace().add(node.name(), "pre_promote forbids the promotion");
-            node.forbade();
+            node.promotionRefused();
             cluster.liveness().disturbed();
             throw new PostgresException("pre_promote failed");
         }

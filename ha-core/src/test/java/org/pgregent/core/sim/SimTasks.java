@@ -3,7 +3,7 @@ package org.pgregent.core.sim;
 import java.time.Duration;
 import org.pgregent.core.port.Tasks;
 
-/** Runs tasks on threads of the same process, so that they freeze and end with it. */
+/** Runs background tasks on threads of the simulated agent process, so that they freeze and terminate with it. */
 final class SimTasks extends SimPort implements Tasks {
 
     SimTasks(SimNode node, SimProcess process) {
@@ -24,7 +24,7 @@ final class SimTasks extends SimPort implements Tasks {
         SimThread thread = process.start(name, () -> {
             scheduler.current().sleep(1 + chance.nextLong(300_000L));
             if (name.equals("PROMOTE") || name.equals("START_PRIMARY") || name.equals("RESTART_PRIMARY")) {
-                cluster.faults().strikes().beforeWritable(node, process);
+                cluster.faults().callFaults().beforeWritable(node, process);
                 scheduler.current().sleep(1);
             }
             body.run();

@@ -3,8 +3,8 @@ package org.pgregent.core.sim;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * A simulated thread. It has its own platform thread, because the agent's code may block anywhere, but it runs only while it has
- * the baton.
+ * A simulated thread. It has its own platform thread, because the agent's code may block anywhere, but the
+ * {@link Scheduler} lets only one such thread run at a time: the one that holds the baton.
  */
 final class SimThread {
 
@@ -77,7 +77,7 @@ final class SimThread {
         return woken;
     }
 
-    /** Ends {@link #awaitUntil}. No effect if the thread does not wait there. */
+    /** Makes {@link #awaitUntil} return. Has no effect if the thread is not waiting there. */
     void wake() {
         if (waiting && !woken && !finished) {
             woken = true;
@@ -85,7 +85,9 @@ final class SimThread {
         }
     }
 
-    /** The simulated interrupt. Port calls that can be interrupted check for it. */
+    /**
+     * Simulates {@link Thread#interrupt}: wakes the thread and sets a flag that interruptible simulated calls check.
+     */
     void cancel() {
         cancelled = true;
         wake();
@@ -117,7 +119,10 @@ final class SimThread {
         }
     }
 
-    /** Gives this thread the baton. The caller must then wait for the baton itself, or end. */
+    /**
+     * Lets this thread run. Only one simulated thread may run at a time, so the caller must then call
+     * {@link #awaitBaton} or exit.
+     */
     void giveBaton() {
         if (platform == null) {
             SimThreadPool.run(this::live, thread -> platform = thread);
@@ -135,7 +140,10 @@ final class SimThread {
         finished = true;
     }
 
-    /** Waits for the baton. The limit in real time only serves to find deadlocks. */
+    /**
+     * Blocks until the scheduler lets this thread run. Throws after {@code realNanosMax} of real time, which indicates
+     * a deadlock; zero means no limit.
+     */
     void awaitBaton(long realNanosMax) {
         long began = System.nanoTime();
         while (!baton) {
@@ -170,7 +178,7 @@ final class SimThread {
                 body.run();
             }
         } catch (SimCrash expected) {
-            // the process ended
+            // The simulated process has terminated.
         } catch (Throwable failure) {
             scheduler.fail(failure);
         }

@@ -11,7 +11,7 @@ final class SimThreadPool {
 
     private SimThreadPool() {}
 
-    /** Runs the body on a thread of the pool. {@code announce} gets that thread first. */
+    /** Runs {@code body} on a pooled thread. {@code announce} receives that thread before the body starts. */
     static void run(Runnable body, Consumer<Thread> announce) {
         Worker idle = IDLE.pollFirst();
         Worker worker = idle != null ? idle : new Worker();

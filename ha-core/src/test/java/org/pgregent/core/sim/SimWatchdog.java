@@ -1,6 +1,9 @@
 package org.pgregent.core.sim;
 
-/** The hardware watchdog of a machine. Its timer runs while the machine is frozen. Only tests that ask for one have it. */
+/**
+ * The hardware watchdog of a machine. Its timer keeps running while the machine is frozen. It is disabled unless a test
+ * sets {@link #present}.
+ */
 final class SimWatchdog {
 
     private final SimNode node;
@@ -13,7 +16,10 @@ final class SimWatchdog {
         this.node = node;
     }
 
-    /** The latest moment that the guard's keepalives allow; a real device may reset a frozen machine sooner. */
+    /**
+     * Schedules a reset of the machine at {@code trueNanos}, replacing any reset scheduled earlier. This models the
+     * latest moment at which the watchdog can fire; a real device may reset a frozen machine sooner.
+     */
     void resetAt(long trueNanos) {
         if (!present) {
             return;

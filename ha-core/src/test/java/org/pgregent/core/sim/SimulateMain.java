@@ -60,7 +60,7 @@ final class SimulateMain {
         if (options.nodes != 0 && options.nodes != 3 && options.nodes != 5) {
             throw new IllegalArgumentException("--nodes is 3 or 5");
         }
-        // Refuses words that describe no mode before any simulation begins.
+        // Reject an invalid --mode before any simulation starts.
         Mode.draw(options.first, options.mode);
         return options;
     }
@@ -80,7 +80,10 @@ final class SimulateMain {
         }
     }
 
-    /** Counts violations with frozen machines. They are no failures, because no software on a frozen machine can prevent them. */
+    /**
+     * Counts the invariant violations in runs with frozen machines. They do not fail the command, because no software
+     * on a frozen machine can prevent them.
+     */
     private static int count(Options options) {
         java.util.TreeMap<String, Integer> broken = new java.util.TreeMap<>();
         Runs runs = new Runs(options.jobs, seed -> simulation(options, seed).run());
@@ -119,11 +122,11 @@ final class SimulateMain {
             sums[0]++;
             sums[1] += result.events();
             sums[2] += result.leaders();
-            sums[3] += result.twins();
+            sums[3] += result.duplicateTimelineNodes();
             sums[4] += result.handOvers();
             sums[5] += result.handedOver();
             sums[6] += result.restarted();
-            sums[7] += result.copies();
+            sums[7] += result.reinits();
             long now = System.nanoTime();
             if (now - printed[0] > TimeUnit.SECONDS.toNanos(2) && !options.trace && !options.hashes) {
                 printed[0] = now;

@@ -20,15 +20,18 @@ final class Simulation {
     private static final Duration FORMING_MAX = Duration.ofMinutes(2);
 
     /**
-     * @param violation the broken invariant, if any
-     * @param decisionsHash over which node decided what and when, without the reasons
-     * @param endedAt simulated time
-     * @param handOvers how often a leader released its key because an operator ordered it
-     * @param handedOver how often another node was primary after that
-     * @param twins nodes that waited for an operator at the end, because two promotions had taken the same timeline number
-     * @param restarted how many restarts were reported as successful
-     * @param copies how many data folders were copied anew by order
-     * @param rules the sentences of the rules that made at least one decision
+     * The result of one simulation run.
+     *
+     * @param violation the violated invariant, if any
+     * @param decisionsHash a hash of the node, action and time of every decision, without the reasons
+     * @param endedAt the simulated time at the end of the run
+     * @param handOvers how often a leader released its key at an operator's request
+     * @param handedOver how many of those handovers made another node the primary
+     * @param duplicateTimelineNodes the number of nodes that needed an operator at the end, because two promotions used the same
+     *     timeline number
+     * @param restarted the number of restarts that were reported as successful
+     * @param reinits the number of data directories that were reinitialized at an operator's request
+     * @param rules the descriptions of the rules that made at least one decision
      */
     record Result(
             long seed,
@@ -43,16 +46,19 @@ final class Simulation {
             int leaders,
             int handOvers,
             int handedOver,
-            int twins,
+            int duplicateTimelineNodes,
             int restarted,
-            int copies,
+            int reinits,
             Set<String> rules) {
 
         boolean passed() {
             return violation.isEmpty();
         }
 
-        /** Describes the failure for people: what broke, the last lines before it, and how to run it again. */
+        /**
+         * Returns a readable report: the violation, the last trace lines before it, and the command that replays the
+         * run.
+         */
         String report(int lines) {
             StringBuilder text = new StringBuilder(
                     "seed " + seed + ": " + violation.map(Throwable::getMessage).orElse("passed") + "\n");
@@ -79,7 +85,7 @@ final class Simulation {
     private UnaryOperator<Setup> focus = UnaryOperator.identity();
     private boolean keepTrace;
     private Mutant mutant = Mutant.NONE;
-    private Optional<SimAgent.Maker> maker = Optional.empty();
+    private Optional<SimAgent.Factory> maker = Optional.empty();
 
     private Simulation(long seed) {
         this.seed = seed;
@@ -89,13 +95,17 @@ final class Simulation {
         return new Simulation(seed);
     }
 
-    /** With zero, the seed draws three or five nodes. */
+    /** Sets the number of nodes. With zero, the seed determines whether there are three or five. */
     Simulation nodes(int count) {
         nodes = count;
         return this;
     }
 
-    /** @param wanted as for {@link Mode#draw} */
+    /**
+     * Restricts which synchronous_mode and failsafe_mode settings the seed may choose for the cluster.
+     *
+     * @param wanted comma-separated constraints, such as {@code quorum,strict}; see {@link Mode#draw}
+     */
     Simulation mode(String wanted) {
         mode = wanted;
         return this;
@@ -107,7 +117,7 @@ final class Simulation {
         return this;
     }
 
-    /** Injects exactly these faults, at this mean interval, instead of those that the seed draws. */
+    /** Injects exactly the given faults, at the given mean interval, instead of those that the seed selects. */
     Simulation focusedOn(Set<Fault> only, Duration gap) {
         focus = drawn -> drawn.with(only, gap);
         return this;
@@ -128,7 +138,7 @@ final class Simulation {
         return this;
     }
 
-    Simulation running(SimAgent.Maker agents) {
+    Simulation running(SimAgent.Factory agents) {
         maker = Optional.of(agents);
         return this;
     }
@@ -140,7 +150,7 @@ final class Simulation {
         try {
             live(cluster);
         } catch (Violation broken) {
-            cluster.store().dump(line -> cluster.trace().add("store", line));
+            cluster.dcs().dump(line -> cluster.trace().add("store", line));
             cluster.trace().add("!!!", broken.getMessage());
             violation = Optional.of(broken);
         } catch (IllegalStateException broken) {
@@ -160,11 +170,11 @@ final class Simulation {
                 cluster.scheduler().events(),
                 cluster.ledger().acknowledgedCount(),
                 cluster.ledger().leaderCount(),
-                cluster.orders().handOvers(),
-                cluster.orders().completed(),
-                cluster.twins(),
-                cluster.operations().restarted(),
-                cluster.operations().copies(),
+                cluster.failoverRequests().handOvers(),
+                cluster.failoverRequests().completed(),
+                cluster.duplicateTimelineNodes(),
+                cluster.nodeRequests().restarted(),
+                cluster.nodeRequests().reinits(),
                 cluster.rulesThatDecided());
     }
 
@@ -178,7 +188,7 @@ final class Simulation {
         Scheduler scheduler = cluster.scheduler();
         mutant.world().accept(cluster);
         cluster.begin();
-        cluster.failsafe().switchTheModeNowAndThen();
+        cluster.failsafe().scheduleModeToggles();
         if (cluster.setup().faultsFromStart()) {
             cluster.faults().begin();
         } else {
@@ -198,9 +208,9 @@ final class Simulation {
     }
 
     private void heal(SimCluster cluster) {
-        cluster.faults().healWorld();
-        cluster.operator().endsLaterMode();
-        cluster.operator().emptiesForeignFolders();
+        cluster.faults().healAll();
+        cluster.operator().removeUnsupportedFeature();
+        cluster.operator().emptyForeignDataDirectories();
         boolean[] resumed = {false};
         cluster.operator().resumeCarefully(() -> resumed[0] = true);
         while (!resumed[0]) {
@@ -208,7 +218,7 @@ final class Simulation {
         }
     }
 
-    /** The cluster must stay healthy for a few seconds. */
+    /** Runs until the cluster has been healthy for 3 s in a row, and fails if that takes longer than {@code within}. */
     private void awaitConvergence(SimCluster cluster, Duration within, String phase) {
         Scheduler scheduler = cluster.scheduler();
         long began = scheduler.now();
@@ -219,13 +229,16 @@ final class Simulation {
             right = cluster.hasConverged() ? right + 1 : 0;
             if (!helped && right == 0 && scheduler.now() - began > within.toNanos() / 2) {
                 helped = true;
-                cluster.reinitializeTwins();
+                cluster.reinitializeDuplicateTimelines();
+            }
+            if (helped && right == 0) {
+                cluster.failoverRequests().failOverIfVotersCannotOpen();
             }
             if (scheduler.now() - began > within.toNanos() && right == 0) {
                 throw new Violation(
                         Invariant.CONVERGES,
                         within.toSeconds() + " s after " + phase + ": "
-                                + cluster.missing().orElse(""));
+                                + cluster.healthProblem().orElse(""));
             }
         }
         cluster.trace().add("all", "converged within " + (scheduler.now() - began) / SECOND + " s");

@@ -17,15 +17,21 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.rules.RuleBook;
 
-/** Runs the real agent through 600 seeds, each with ten minutes of faults. {@code bin/simulate} runs any number of seeds. */
+/**
+ * Runs the production agent with 600 seeds, each with ten simulated minutes of faults. {@code bin/simulate} runs any
+ * number of seeds.
+ */
 class SimulationTest {
 
     private static final int SEEDS = 600;
     private static final int SAMPLE = 12;
 
-    /** Rules that cannot make a decision in the simulator, each with its reason. */
+    /**
+     * The decision rules that never apply in the simulator, each with an explanation. Every other rule must apply in at
+     * least one run.
+     */
     private static final Map<String, String> OUT_OF_REACH = Map.of(
-            "a guard started while the store is away is told the deadline",
+            "send the lease deadline to a guard that was started during a DCS outage",
             "a guard that replaces another one has its deadline at once; this is for when it could not be told");
 
     static Simulation of(long seed) {
@@ -35,7 +41,7 @@ class SimulationTest {
     }
 
     @Test
-    void nothingBreaksWhateverHappensAndAllComesRightAfterwards() {
+    void invariantsHoldUnderRandomFaultsAndTheClusterRecovers() {
         long[] sums = new long[6];
         Set<String> decided = new TreeSet<>();
         Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run()).untilFirstFailure(1, SEEDS, result -> {
@@ -44,7 +50,7 @@ class SimulationTest {
             sums[2] += result.handOvers();
             sums[3] += result.handedOver();
             sums[4] += result.restarted();
-            sums[5] += result.copies();
+            sums[5] += result.reinits();
             decided.addAll(result.rules());
         });
         assertThat(failed).as(() -> failed.orElseThrow().report(60)).isEmpty();
@@ -66,14 +72,17 @@ class SimulationTest {
                 .allMatch(rule -> decided.contains(rule) != OUT_OF_REACH.containsKey(rule));
     }
 
-    /** The cluster may be without a primary for these reasons only, so the documentation must list them. */
+    /**
+     * The simulator tolerates a cluster without a primary only for the reasons in {@code Liveness.REASONS}, so
+     * {@code docs/safety.md} must list each of them.
+     */
     @Test
     void theReasonsForHavingNoPrimaryAreDocumented() throws IOException {
         assertThat(Files.readString(Path.of("../docs/safety.md"))).contains(Liveness.REASONS);
     }
 
     @Test
-    void theSameSeedTakesTheSameCourseEveryTime() {
+    void theSameSeedProducesTheSameTrace() {
         for (long seed = 1; seed <= SAMPLE; seed++) {
             assertThat(of(seed).run().traceHash())
                     .as("seed %d", seed)
@@ -81,9 +90,12 @@ class SimulationTest {
         }
     }
 
-    /** Another JVM has other identity hashes and another order of {@code Set.of}. The simulation must not depend on them. */
+    /**
+     * Another JVM has different identity hash codes and a different iteration order of {@code Set.of}. The simulation
+     * must not depend on them.
+     */
     @Test
-    void theSameSeedTakesTheSameCourseInAnotherProcess() throws IOException, InterruptedException {
+    void theSameSeedProducesTheSameTraceInAnotherJvm() throws IOException, InterruptedException {
         List<String> here = new ArrayList<>();
         for (long seed = 1; seed <= SAMPLE; seed++) {
             Simulation.Result result = of(seed).run();

@@ -20,7 +20,7 @@ class SimulatorTest {
     }
 
     @Test
-    void aCalmClusterFormsAndStays() {
+    void aClusterWithoutFaultsFormsAndStaysHealthy() {
         for (long seed = 1; seed <= 5; seed++) {
             Simulation.Result result =
                     toy(seed, true, EnumSet.noneOf(Fault.class)).run();
@@ -30,7 +30,7 @@ class SimulatorTest {
     }
 
     @Test
-    void findsThatACarelessAgentMakesTwoPrimaries() {
+    void detectsAnAgentThatIgnoresLeaseExpiry() {
         Set<String> broken = new TreeSet<>();
         for (long seed = 1; seed <= 60; seed++) {
             toy(seed, false, EnumSet.of(Fault.AGENT_FREEZE, Fault.CUT_FROM_STORE))
@@ -42,7 +42,7 @@ class SimulatorTest {
     }
 
     @Test
-    void theSameSeedTakesTheSameCourse() {
+    void theSameSeedProducesTheSameTrace() {
         for (long seed = 1; seed <= 10; seed++) {
             long first = toy(seed, true, Fault.covered()).run().traceHash();
             assertThat(toy(seed, true, Fault.covered()).run().traceHash()).isEqualTo(first);

@@ -8,8 +8,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * A standby that has received much WAL and replayed little needs long to become primary. Giving up its promotion would not help:
- * the others would need as long.
+ * A standby with a large replay backlog takes a long time to become primary. Cancelling its promotion would not help,
+ * because the other standbys would take just as long.
  */
 class SlowPromotionTest {
 
@@ -21,7 +21,7 @@ class SlowPromotionTest {
     void form() {
         cluster.begin();
         cluster.scheduler().runUntil(120 * SECOND);
-        assertThat(cluster.missing()).isEmpty();
+        assertThat(cluster.healthProblem()).isEmpty();
     }
 
     @AfterEach
@@ -29,7 +29,7 @@ class SlowPromotionTest {
         cluster.scheduler().close();
     }
 
-    /** The leader's machine dies, and every other node has to replay for twenty minutes. */
+    /** Crashes the leader's machine, after giving every node twenty minutes of WAL to replay on promotion. */
     private void loseTheLeader(boolean hangs) {
         for (SimNode node : cluster.nodes()) {
             node.postgres().backlogNanos = 1200 * SECOND;
@@ -48,16 +48,19 @@ class SlowPromotionTest {
     }
 
     @Test
-    void isNotEndedWhileReplayMovesOn() {
+    void isNotCancelledWhileReplayProgresses() {
         loseTheLeader(false);
         cluster.scheduler().runUntil(1440 * SECOND);
         assertThat(cluster.primary()).isPresent();
         assertThat(timesOf("postgres: promotion asked for")).hasSize(1);
     }
 
-    /** No other node has more WAL, and some may have less. So the node keeps the leader key for one more try. */
+    /**
+     * PostgreSQL exits during the promotion because its max_connections is lower than the old primary's. The node must
+     * keep the leader key and try once more, because no other node has more WAL and some may have less.
+     */
     @Test
-    void isTriedOnceMoreIfPostgresEndedForLackOfConnections() {
+    void isRetriedOnceIfPostgresExitedBecauseMaxConnectionsWasTooLow() {
         cluster.nodes().forEach(node -> node.postgres().hasTooFewConnections = true);
         SimNode former = cluster.primary().orElseThrow();
         int leaders = cluster.ledger().leaderCount();
@@ -69,7 +72,7 @@ class SlowPromotionTest {
     }
 
     @Test
-    void isEndedWhenReplayHasStoodStillForPrimaryStartTimeout() {
+    void isCancelledWhenReplayStallsForPrimaryStartTimeout() {
         loseTheLeader(true);
         cluster.scheduler().runUntil(300 * SECOND);
         double asked = timesOf("postgres: promotion asked for").get(0);

@@ -10,8 +10,8 @@ import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.pgregent.core.agent.AgentTrials;
 import org.pgregent.core.agent.LocalNode;
+import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
@@ -32,13 +32,16 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.rules.RuleBook;
-import org.pgregent.core.sync.Standbys;
+import org.pgregent.core.sync.SyncStandbySelector;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Each leaves out one rule of synchronous replication; {@code docs/adr/0016-synchronous-replication.md} lists them. */
+/**
+ * Deliberate bugs that each omit one rule of synchronous replication. {@code docs/adr/0016-synchronous-replication.md}
+ * lists the rules.
+ */
 final class SyncMutants {
 
     private SyncMutants() {}
@@ -58,13 +61,14 @@ final class SyncMutants {
                         s -> s.sync()
                                 .filter(key -> isPrimary(s)
                                         && key.voters().isEmpty()
-                                        && !Standbys.wanted(s, key).isEmpty())
+                                        && !SyncStandbySelector.wanted(s, key).isEmpty())
                                 .flatMap(key -> write(
                                         s,
                                         with(
                                                 key,
                                                 "voters",
-                                                Standbys.wanted(s, key).standbys())))),
+                                                SyncStandbySelector.wanted(s, key)
+                                                        .standbys())))),
                 first(
                         "remove-first",
                         Invariant.SYNC_COVERS,
@@ -72,7 +76,7 @@ final class SyncMutants {
                         s -> s.sync()
                                 .filter(key ->
                                         isPrimary(s) && !s.settings().sync().strict())
-                                .map(key -> Standbys.wanted(s, key))
+                                .map(key -> SyncStandbySelector.wanted(s, key))
                                 .filter(wanted ->
                                         !wanted.equals(s.postgres().sync().names()))
                                 .flatMap(wanted -> s.start(new Action.SetStandbyNames(wanted), "names first"))),
@@ -80,7 +84,7 @@ final class SyncMutants {
                         "sync-version",
                         Invariant.SYNC_COVERS,
                         "the key sync is written whatever its version",
-                        (node, p) -> Wrappers.with(p, new Wrappers.OtherDcs(p.dcs()) {
+                        (node, p) -> Wrappers.with(p, new Wrappers.ForwardingDcs(p.dcs()) {
                             @Override
                             public WriteResult put(
                                     String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
@@ -168,7 +172,7 @@ final class SyncMutants {
                         "a fresh copy races and votes at once",
                         (node, p) -> Wrappers.changing(p, "cloneFrom", (real, args, call) -> {
                             call.call();
-                            real.noteCaughtUp();
+                            real.markCaughtUp();
                             return null;
                         })));
     }
@@ -200,7 +204,7 @@ final class SyncMutants {
                                         "memory.sync.names",
                                         s.sync()
                                                 .map(key -> new SyncMemory.Names(
-                                                        key.leastNames(
+                                                        key.minimalStandbyNames(
                                                                 s.settings().sync()),
                                                         Optional.empty(),
                                                         Phase.IN_FORCE,
@@ -251,7 +255,7 @@ final class SyncMutants {
                         (node, answer) -> with(
                                 answer,
                                 "abstains",
-                                node.cluster().node(answer.name().value()).postgres().sync.freshCopy)),
+                                node.cluster().node(answer.name().value()).postgres().sync.newClone)),
                 seeing(
                         "returns",
                         Invariant.SYNC_ELECTS,
@@ -319,10 +323,14 @@ final class SyncMutants {
     }
 
     private static Mutant admitsAfter(String rule, TaskKind kind) {
-        return first(rule, Invariant.STRICT_ON_TWO, "clients are admitted at once after: " + kind.words(), s -> s.node()
-                .task()
-                .filter(task -> task.kind() == kind && isPrimary(s))
-                .flatMap(task -> s.start(new Action.AdmitClients(), "admitting")));
+        return first(
+                rule,
+                Invariant.STRICT_ON_TWO,
+                "clients are admitted at once after: " + kind.description(),
+                s -> s.node()
+                        .task()
+                        .filter(task -> task.kind() == kind && isPrimary(s))
+                        .flatMap(task -> s.start(new Action.AdmitClients(), "admitting")));
     }
 
     private static boolean isPrimary(Situation s) {
@@ -330,7 +338,7 @@ final class SyncMutants {
     }
 
     private static boolean isBeingPromoted(Situation s) {
-        return s.iLead() && s.postgres().isReplica() && s.sync().isPresent() && !s.isForcedToLead();
+        return s.iLead() && s.postgres().isReplica() && s.sync().isPresent() && !s.isFailoverCandidate();
     }
 
     private static Optional<SyncView> unclaimed(Situation s) {
@@ -378,13 +386,19 @@ final class SyncMutants {
                 (node, p) -> Wrappers.answering(p, answer -> change.apply(node, answer)));
     }
 
-    /** A wrong rule comes before the book. */
+    /**
+     * Returns a deliberately faulty agent in which the decision rule {@code wrong} takes precedence over the production
+     * rules.
+     */
     private static Mutant first(
             String rule, String invariant, String mistake, Function<Situation, Optional<Decision>> wrong) {
         return Mutant.agent("sync-" + rule, invariant, mistake, (local, p) -> agent(local, p, wrong, s -> s));
     }
 
-    /** The book decides on a wrong view. */
+    /**
+     * Returns a deliberately faulty agent: {@code view} alters the observed cluster state before the agent decides on
+     * it.
+     */
     private static Mutant seeing(String rule, String invariant, String mistake, UnaryOperator<Situation> view) {
         return Mutant.agent(
                 "sync-" + rule, invariant, mistake, (local, p) -> agent(local, p, s -> Optional.empty(), view));
@@ -402,10 +416,13 @@ final class SyncMutants {
                     .flatMap(rule -> rule.applies().apply(seen).stream())
                     .findFirst();
         });
-        return new RealAgent(AgentTrials.withRules(local, ports, List.of(Rule.rule("the mistake", wrong), book)));
+        return new RealAgent(MutantAgents.withRules(local, ports, List.of(Rule.rule("the mistake", wrong), book)));
     }
 
-    /** A copy of nested records with one component replaced, such as {@code memory.sync.names}. */
+    /**
+     * Returns a copy of nested records in which the component at {@code path}, such as {@code memory.sync.names}, is
+     * replaced.
+     */
     @SuppressWarnings("unchecked")
     private static <T> T with(T record, String path, Object value) {
         String[] steps = path.split("\\.", 2);

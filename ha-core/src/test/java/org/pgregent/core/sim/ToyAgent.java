@@ -21,8 +21,8 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 
 /**
- * A simple agent to test the simulator with. It must survive a run without faults. If told to, it ignores leases, guards and WAL
- * positions, and the simulator must find that.
+ * A minimal agent for testing the simulator. It must pass a run without faults. If {@code careful} is false, it ignores
+ * lease expiry and the guard, and the simulator must detect that.
  */
 final class ToyAgent implements SimAgent {
 
@@ -34,7 +34,7 @@ final class ToyAgent implements SimAgent {
     private final String leaderKey;
     private Optional<Lease> lease = Optional.empty();
     private long renewedNanos;
-    private String sentence = "";
+    private String reason = "";
 
     ToyAgent(LocalNode local, Ports ports, boolean careful) {
         this.local = local;
@@ -48,15 +48,15 @@ final class ToyAgent implements SimAgent {
     public Duration step() {
         try {
             if (careful) {
-                ports.deadman().ensure(SHORT);
+                ports.guard().ensure(SHORT);
             }
             keepLease();
             act(ports.dcs().readAll(local.basePath(), SHORT), ports.postgres().observe(SHORT));
         } catch (DcsException away) {
-            sentence = "the store is away";
+            reason = "the store is away";
             stopIfOver();
         } catch (PostgresException | InterruptedException failed) {
-            sentence = failed.getMessage();
+            reason = failed.getMessage();
         }
         return Duration.ofSeconds(1);
     }
@@ -77,7 +77,7 @@ final class ToyAgent implements SimAgent {
             try {
                 ports.postgres().stop(StopMode.IMMEDIATE, SHORT);
             } catch (PostgresException | InterruptedException failed) {
-                sentence = failed.getMessage();
+                reason = failed.getMessage();
             }
         }
     }
@@ -90,7 +90,7 @@ final class ToyAgent implements SimAgent {
         } else if (leader.equals(Optional.of(me))) {
             lead(pg);
         } else if (leader.isEmpty() && pg.isReplica()) {
-            sentence = "takes the key";
+            reason = "takes the key";
             ports.dcs().put(leaderKey, bytes(me), Expect.absent(), lease, SHORT);
         } else if (leader.isPresent() && pg.isStopped()) {
             ports.postgres().startReplica(PostgresSettings.NONE, Optional.of(at(leader.get())), LONG);
@@ -99,7 +99,7 @@ final class ToyAgent implements SimAgent {
         } else if (leader.isPresent() && !pg.upstream().map(Upstream::host).equals(leader)) {
             ports.postgres().follow(PostgresSettings.NONE, Optional.of(at(leader.get())), LONG);
         } else {
-            sentence = "follows " + leader.orElse("nobody");
+            reason = "follows " + leader.orElse("nobody");
         }
     }
 
@@ -118,10 +118,10 @@ final class ToyAgent implements SimAgent {
     }
 
     private void lead(PostgresView pg) throws PostgresException, InterruptedException {
-        sentence = "leads";
+        reason = "leads";
         long deadline = renewedNanos + lease.orElseThrow().safeTtl().toNanos();
         if (careful
-                && !ports.deadman()
+                && !ports.guard()
                         .arm(deadline, SafeTimes.of(lease.get().safeTtl()).killMargin(), SHORT)) {
             return;
         }
@@ -144,12 +144,12 @@ final class ToyAgent implements SimAgent {
     public void requestShutdown() {}
 
     @Override
-    public Optional<String> ended() {
+    public Optional<String> exitReason() {
         return Optional.empty();
     }
 
     @Override
-    public String sentence() {
-        return sentence;
+    public String reason() {
+        return reason;
     }
 }

@@ -44,7 +44,7 @@ final class Trace {
         return hash;
     }
 
-    /** All lines, or the last ones. */
+    /** Returns all lines if {@code keepAll} is set, otherwise the most recent ones. */
     List<String> lines() {
         return List.copyOf(lines);
     }

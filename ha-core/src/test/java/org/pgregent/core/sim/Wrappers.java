@@ -15,8 +15,8 @@ import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.Clock;
-import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Failsafe;
+import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
@@ -29,7 +29,10 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Ports that pass all calls on. Mutants override single methods. */
+/**
+ * Delegating wrappers for the agent's interfaces to the DCS, PostgreSQL, the guard and so on. Tests inject deliberate
+ * bugs by overriding individual methods.
+ */
 final class Wrappers {
 
     private Wrappers() {}
@@ -38,13 +41,13 @@ final class Wrappers {
         return new Ports(
                 dcs,
                 p.postgres(),
-                p.deadman(),
+                p.guard(),
                 p.peers(),
                 p.failsafe(),
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
@@ -52,17 +55,17 @@ final class Wrappers {
         return new Ports(
                 p.dcs(),
                 postgres,
-                p.deadman(),
+                p.guard(),
                 p.peers(),
                 p.failsafe(),
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
-    static Ports with(Ports p, Deadman deadman) {
+    static Ports with(Ports p, Guard deadman) {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
@@ -72,7 +75,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
@@ -80,13 +83,13 @@ final class Wrappers {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
-                p.deadman(),
+                p.guard(),
                 peers,
                 p.failsafe(),
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
@@ -94,13 +97,13 @@ final class Wrappers {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
-                p.deadman(),
+                p.guard(),
                 p.peers(),
                 failsafe,
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
@@ -108,13 +111,13 @@ final class Wrappers {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
-                p.deadman(),
+                p.guard(),
                 p.peers(),
                 p.failsafe(),
                 p.clock(),
                 p.tasks(),
                 scripts,
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
@@ -122,20 +125,20 @@ final class Wrappers {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
-                p.deadman(),
+                p.guard(),
                 p.peers(),
                 p.failsafe(),
                 clock,
                 p.tasks(),
                 p.scripts(),
-                p.chance(),
+                p.randomSeeds(),
                 p.waker());
     }
 
-    static class OtherDcs implements Dcs {
+    static class ForwardingDcs implements Dcs {
         final Dcs real;
 
-        OtherDcs(Dcs real) {
+        ForwardingDcs(Dcs real) {
             this.real = real;
         }
 
@@ -181,10 +184,10 @@ final class Wrappers {
         }
     }
 
-    static class OtherDeadman implements Deadman {
-        final Deadman real;
+    static class ForwardingGuard implements Guard {
+        final Guard real;
 
-        OtherDeadman(Deadman real) {
+        ForwardingGuard(Guard real) {
             this.real = real;
         }
 
@@ -214,9 +217,9 @@ final class Wrappers {
         }
     }
 
-    /** Changes what the agent reads from the store. */
+    /** Returns ports that apply {@code change} to the keys that the agent reads from the DCS. */
     static Ports showing(Ports ports, Consumer<Map<String, DcsSnapshot.Entry>> change) {
-        return with(ports, new OtherDcs(ports.dcs()) {
+        return with(ports, new ForwardingDcs(ports.dcs()) {
             @Override
             public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
                 TreeMap<String, DcsSnapshot.Entry> all =
@@ -227,11 +230,14 @@ final class Wrappers {
         });
     }
 
-    /** Acknowledges every deadline without telling the guard. */
-    static final class DeafGuard extends OtherDeadman {
+    /**
+     * A deliberately faulty guard client that acknowledges every lease deadline without passing it to the guard
+     * process.
+     */
+    static final class NeverArmedGuard extends ForwardingGuard {
         private Optional<Long> told = Optional.empty();
 
-        DeafGuard(Deadman real) {
+        NeverArmedGuard(Guard real) {
             super(real);
         }
 
@@ -253,12 +259,12 @@ final class Wrappers {
         }
     }
 
-    /** Shows the store as it was ten seconds ago or longer. */
-    static final class Past extends OtherDcs {
+    /** A deliberately faulty DCS client whose reads return the contents that the DCS had ten or more seconds ago. */
+    static final class StaleDcs extends ForwardingDcs {
         private final Ports ports;
         private final TreeMap<Long, DcsSnapshot> seen = new TreeMap<>();
 
-        Past(Ports ports) {
+        StaleDcs(Ports ports) {
             super(ports.dcs());
             this.ports = ports;
         }
@@ -275,25 +281,25 @@ final class Wrappers {
         }
     }
 
-    /** Changes the answers of the other members. */
+    /** Returns ports that apply {@code change} to the status responses of the other members. */
     static Ports answering(Ports ports, java.util.function.UnaryOperator<PeerAnswer> change) {
         Peers real = ports.peers();
-        return with(
-                ports, (Peers) (List<Peers.Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) -> real.ask(
+        return with(ports, (Peers)
+                (List<Peers.Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) -> real.query(
                         peers,
                         timeout,
                         answers -> done.accept(answers.stream().map(change).toList())));
     }
 
-    /** Whether one of these methods is among the next callers. */
+    /** Returns whether one of the given methods is among the top eight frames of the call stack. */
     static boolean calledBy(String simpleClass, String... methods) {
         return StackWalker.getInstance().walk(frames -> frames.limit(8)
                 .anyMatch(f -> f.getClassName().endsWith("." + simpleClass)
                         && List.of(methods).contains(f.getMethodName())));
     }
 
-    /** A clock whose monotonic time comes from elsewhere. */
-    record OtherClock(Clock real, java.util.function.LongSupplier monotonic) implements Clock {
+    /** A clock that reads its monotonic time from the given supplier. */
+    record SuppliedClock(Clock real, java.util.function.LongSupplier monotonic) implements Clock {
         @Override
         public long monotonicNanos() {
             return monotonic.getAsLong();
@@ -305,17 +311,19 @@ final class Wrappers {
         }
     }
 
-    /** Scripts where {@code before_stop} never learns that time is short. */
-    record Unhurried(Scripts real) implements Scripts {
+    /**
+     * A deliberately faulty script runner that lets {@code before_stop} run on even when the lease is about to expire.
+     */
+    record NeverAbortedScripts(Scripts real) implements Scripts {
         @Override
-        public void tell(PostgresSettings settings, Callback callback) {
-            real.tell(settings, callback);
+        public void runCallback(PostgresSettings settings, Callback callback) {
+            real.runCallback(settings, callback);
         }
 
         @Override
-        public void askToPromote(PostgresSettings settings, Duration timeout)
+        public void runPrePromote(PostgresSettings settings, Duration timeout)
                 throws PostgresException, InterruptedException {
-            real.askToPromote(settings, timeout);
+            real.runPrePromote(settings, timeout);
         }
 
         @Override
@@ -324,7 +332,10 @@ final class Wrappers {
         }
     }
 
-    /** PostgreSQL with one call changed. A proxy, because the port has many methods and a mutant changes only one. */
+    /**
+     * Returns a copy of {@code ports} in which the {@link Postgres} method named {@code call} is replaced with
+     * {@code change}. A dynamic proxy avoids writing delegates for the many other methods.
+     */
     static Ports changing(Ports ports, String call, PostgresChange change) {
         Postgres real = ports.postgres();
         return with(ports, (Postgres) java.lang.reflect.Proxy.newProxyInstance(
@@ -339,7 +350,7 @@ final class Wrappers {
                 }));
     }
 
-    /** Runs instead of the original call. */
+    /** The replacement for one method of {@link Postgres}. */
     interface PostgresChange {
         Object instead(Postgres real, Object[] args, java.util.concurrent.Callable<Object> call) throws Throwable;
     }

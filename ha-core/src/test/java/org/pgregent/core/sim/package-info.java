@@ -1,5 +1,6 @@
 /**
- * Simulates a whole cluster in one process: real agents on a simulated network, store, PostgreSQL and guard, with all random
- * choices drawn from one seed. {@code SimulationTest} runs some seeds in every build, {@code bin/simulate} as many as you like.
+ * Simulates a whole cluster in one process: production agents run against a simulated network, DCS, PostgreSQL and
+ * guard, and one seed determines all random choices. {@code SimulationTest} runs some seeds in every build;
+ * {@code bin/simulate} runs any number.
  */
 package org.pgregent.core.sim;

@@ -3,62 +3,63 @@ package org.pgregent.launcher;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.LogConfig;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.log.ProgramLog;
 import org.pgregent.launcher.notify.ServiceManager;
+import org.pgregent.launcher.run.NodeLifecycle;
 import org.pgregent.launcher.run.Signals;
-import org.pgregent.launcher.run.Work;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What a process has around its agent and an embedded one has not: a log, signals, and a service manager that wants to know. */
+/** Adds what a standalone agent needs and an embedded one does not: logging, signal handling and sd_notify. */
 final class AgentProcess {
 
     private static final Logger LOG = LoggerFactory.getLogger(AgentProcess.class);
 
     /**
-     * A Service leads to a pod for about a second after its address was taken out. While the pod exists, a client is refused and tries
-     * again at once. If the pod is gone, the client waits for its connect_timeout. So in a pod the process ends this much later.
+     * Delays the exit in Kubernetes, where a Service routes to a removed pod for about another second. During the
+     * delay, clients get "connection refused" and retry at once, instead of hanging until connect_timeout.
      */
-    private static final Duration SERVICES_FORGET = Duration.ofMillis(1500);
+    private static final Duration POD_EXIT_DELAY = Duration.ofMillis(1500);
 
     private AgentProcess() {}
 
-    static int run(Work work, LogConfig log, ServiceManager manager) throws ConfigException, InterruptedException {
+    static int run(NodeLifecycle work, LogConfig log, ServiceManager manager)
+            throws ConfigException, InterruptedException {
         for (String signal : List.of("TERM", "INT")) {
             Signals.handle(signal, name -> {
-                LOG.info("received SIG{}, ending", name);
+                LOG.info("Received SIG{}, shutting down", name);
                 manager.stopping();
                 work.stop();
             });
         }
         Signals.handle("HUP", name -> {
             manager.reloading();
-            // Also if the configuration cannot be read: its file may have been moved away.
-            ProgramLog.theOne().reopen();
+            // Reopen the log even if the reload fails, because the log file may have been rotated.
+            ProgramLog.instance().reopen();
             work.reload();
             manager.ready();
         });
         try {
-            ProgramLog.theOne().apply(log);
+            ProgramLog.instance().apply(log);
         } catch (IOException e) {
-            throw new ConfigException("the log cannot be opened: " + e.getMessage() + ": correct log.dir");
+            throw new ConfigException("could not open the log file: " + e.getMessage() + "; correct log.dir");
         }
         int exitCode = work.run(manager::ready);
-        // A leader key that is kept on purpose would be lost if the kubelet killed the container during the pause.
+        // In Kubernetes, delay the exit until the Service stops routing to this pod. Skip the delay if this node still
+        // holds the leader key, because a kill by the kubelet during the delay would end its lease.
         if (exitCode == 0 && !work.keptTheLeaderKey() && System.getenv("KUBERNETES_SERVICE_HOST") != null) {
-            Thread.sleep(SERVICES_FORGET.toMillis());
+            Thread.sleep(POD_EXIT_DELAY.toMillis());
         }
         return exitCode;
     }
 
-    /** The folder was looked at when the configuration was read. */
-    static void relog(LogConfig log) {
+    static void reconfigureLog(LogConfig log) {
         try {
-            ProgramLog.theOne().apply(log);
+            ProgramLog.instance().apply(log);
         } catch (IOException e) {
-            LOG.error("keeping the former log destination: {}", e.getMessage());
+            LOG.error("Could not open the new log file; keeping the previous log destination: {}", e.getMessage());
         }
     }
 }

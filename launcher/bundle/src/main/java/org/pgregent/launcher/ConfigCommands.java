@@ -22,37 +22,36 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.launcher.config.Address;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.ConfigSource;
-import org.pgregent.launcher.config.Document;
-import org.pgregent.launcher.config.EffectiveConfig;
 import org.pgregent.launcher.config.HostCheck;
 import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.Problem;
-import org.pgregent.launcher.config.Problem.Severity;
-import org.pgregent.launcher.config.SampleConfig;
-import org.pgregent.launcher.config.Schema;
-import org.pgregent.launcher.config.SchemaCheck;
-import org.pgregent.launcher.config.Secrets;
-import org.pgregent.launcher.config.Section;
-import org.pgregent.launcher.config.Variables;
 import org.pgregent.launcher.config.WitnessConfig;
-import org.pgregent.launcher.config.YamlText;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Problem;
+import org.pgregent.launcher.config.schema.Problem.Severity;
+import org.pgregent.launcher.config.schema.Schema;
+import org.pgregent.launcher.config.schema.SchemaCheck;
+import org.pgregent.launcher.config.schema.Secrets;
+import org.pgregent.launcher.config.schema.Section;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EffectiveConfig;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
+import org.pgregent.launcher.config.source.SampleConfig;
+import org.pgregent.launcher.config.source.YamlText;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.run.DynamicConfigFile;
+import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 
-/** What the program does with a configuration beside running by it. Each returns the exit code. */
+/** The commands that validate, print or generate a configuration. Each returns the exit code. */
 final class ConfigCommands {
 
-    /** Which stores a configuration may name: it may name a folder of further ones. */
     @FunctionalInterface
     interface Catalogs {
         ProviderCatalog of(Document document) throws ConfigException;
     }
 
-    private static final List<String> FIRST_OF_CLUSTER = List.of("bootstrap", "dcs");
+    private static final List<String> BOOTSTRAP_DCS = List.of("bootstrap", "dcs");
 
     private final Optional<Path> file;
     private final Map<String, String> environment;
@@ -69,12 +68,12 @@ final class ConfigCommands {
         this.err = err;
     }
 
-    /** All problems at once, one a line on standard error; 1 if there is any that is more than a hint. */
+    /** Prints all configuration problems to standard error. Returns 0 if there are none or only hints, else 1. */
     int validate(boolean listenPorts, boolean print) throws ConfigException {
         Document document = ConfigSource.read(file, environment);
         Map<String, Problem> problems = new LinkedHashMap<>();
         ProviderCatalog catalog = catalog(document, problems);
-        boolean witness = WitnessConfig.isAskedFor(document.values());
+        boolean witness = WitnessConfig.isWitness(document.values());
         (witness ? LauncherConfig.hints(document, catalog) : LauncherConfig.check(document, catalog).stream())
                 .forEach(problem -> problems.putIfAbsent(problem.line(), problem));
         try {
@@ -84,17 +83,17 @@ final class ConfigCommands {
                 LauncherConfig.parse(document, catalog);
             }
         } catch (ConfigException e) {
-            // What the closer look says of a key is better than what the schema alone does.
+            // If the parser and the schema check both reject a key, keep only the parser's more precise error.
             for (String line : e.problems()) {
                 problems.values()
                         .removeIf(known -> known.severity() == Severity.ERROR && line.startsWith(known.path() + " "));
             }
             e.problems().forEach(line -> problems.put(line, new Problem(Severity.ERROR, "", line)));
         }
-        store(document, catalog).forEach(problem -> problems.put(problem.line(), problem));
-        SchemaCheck.saidTwice(document).forEach(problem -> problems.put(problem.line(), problem));
+        validateDcsSection(document, catalog).forEach(problem -> problems.put(problem.line(), problem));
+        SchemaCheck.redundantTags(document).forEach(problem -> problems.put(problem.line(), problem));
         HostCheck.of(document, listenPorts).forEach(problem -> problems.put(problem.line(), problem));
-        Variables.unknown(environment).forEach(problem -> problems.put(problem.line(), problem));
+        EnvironmentVariables.unknown(environment).forEach(problem -> problems.put(problem.line(), problem));
         problems.values().stream()
                 .sorted(Comparator.comparing(Problem::severity))
                 .forEach(problem -> err.println(problem.marked()));
@@ -104,7 +103,7 @@ final class ConfigCommands {
         return problems.values().stream().allMatch(problem -> problem.severity() == Severity.HINT) ? 0 : 1;
     }
 
-    /** What is wrong with its plug-ins must not hide what is wrong elsewhere. */
+    /** Loads the DCS plug-ins. On failure, records the problem and lets validation continue without them. */
     private ProviderCatalog catalog(Document document, Map<String, Problem> problems) throws ConfigException {
         try {
             return catalogs.of(document);
@@ -114,15 +113,15 @@ final class ConfigCommands {
         }
     }
 
-    /** The store's own module knows its section best, whatever else is wrong with the configuration. */
-    private static List<Problem> store(Document document, ProviderCatalog catalog) {
+    /** Lets the DCS plug-in validate its own section, regardless of other errors in the configuration. */
+    private static List<Problem> validateDcsSection(Document document, ProviderCatalog catalog) {
         List<String> saidElsewhere = new ArrayList<>();
         Section top = new Section("", document.values(), saidElsewhere);
-        Optional<LauncherConfig.Store> found = LauncherConfig.store(top, catalog, saidElsewhere);
+        Optional<LauncherConfig.DcsSection> found = LauncherConfig.dcs(top, catalog, saidElsewhere);
         if (found.isEmpty()) {
             return List.of();
         }
-        LauncherConfig.Store store = found.get();
+        LauncherConfig.DcsSection store = found.get();
         try {
             Path scratch = Files.createTempDirectory("pgregent-validate-");
             try {
@@ -140,61 +139,64 @@ final class ConfigCommands {
             }
         } catch (IOException e) {
             return List.of(new Problem(
-                    Severity.IGNORABLE, store.section(), store.section() + " was not tried: " + e.getMessage()));
+                    Severity.IGNORABLE,
+                    store.section(),
+                    store.section() + " could not be validated: " + e.getMessage()));
         }
     }
 
-    private static void deleteAll(Path folder) throws IOException {
-        try (var entries = Files.walk(folder)) {
+    private static void deleteAll(Path directory) throws IOException {
+        try (var entries = Files.walk(directory)) {
             for (Path entry : entries.sorted(Comparator.reverseOrder()).toList()) {
                 Files.deleteIfExists(entry);
             }
         }
     }
 
-    /** Two YAML documents: this node's, and the cluster's as far as it is known here. */
+    /** Prints two YAML documents: the local configuration, and the dynamic configuration as last known to this node. */
     int printEffective() throws ConfigException {
         Document document = ConfigSource.read(file, environment);
-        if (WitnessConfig.isAskedFor(document.values())) {
+        if (WitnessConfig.isWitness(document.values())) {
             ProviderCatalog stores = catalogs.of(document);
             WitnessConfig.parse(document, stores);
-            out.println("# A witness: it keeps a server of the quorum and has no PostgreSQL.");
+            out.println("# This node is a witness: it runs an embedded ZooKeeper server but no PostgreSQL.");
             out.print(EffectiveConfig.local(document, Map.of(), stores));
             return 0;
         }
         ProviderCatalog catalog = catalogs.of(document);
         LauncherConfig config = LauncherConfig.parse(document, catalog);
         Optional<Map<String, Object>> cached =
-                new DynamicConfigFile(config.postgres().folders().dataDir()).load();
+                new DynamicConfigFile(config.postgres().directories().dataDir()).load();
         Map<String, Object> dynamic = cached.or(config::bootstrap).orElse(Map.of());
         String origin = cached.isPresent() ? "patroni.dynamic.json" : "bootstrap.dcs";
         Settings settings =
-                Settings.from(new DynamicConfig(dynamic), config.own().minimumTtl());
-        Document clusters = clusters(dynamic, origin, settings);
-        Document holding = holding(config, catalog);
-        out.println("# This node: the configured values in effect, and the defaults. The environment wins over"
-                + " files, and both win over the cluster's section postgresql.");
-        List<String> idle = EffectiveConfig.idle(document.without(FIRST_OF_CLUSTER), holding);
+                Settings.from(new DynamicConfig(dynamic), config.regent().minimumTtl());
+        Document clusters = effectiveDynamic(dynamic, origin, settings);
+        Document holding = effectiveLocal(config, catalog);
+        out.println("# This node: the configured values in effect, and the defaults. The environment overrides"
+                + " files, and both override the postgresql section of the dynamic configuration.");
+        List<String> idle = EffectiveConfig.ignoredPaths(document.without(BOOTSTRAP_DCS), holding);
         if (!idle.isEmpty()) {
-            out.println("# Written, but without effect: " + String.join(", ", idle));
+            out.println("# Configured but ignored: " + String.join(", ", idle));
         }
-        out.print(EffectiveConfig.local(holding, clusters, worked(config), catalog));
+        out.print(EffectiveConfig.local(holding, clusters, derivedValues(config), catalog));
         out.println("---");
-        out.println(
-                "# The cluster: as last seen by this node (" + origin + "). While it runs, what the store says wins.");
+        out.println("# The cluster: as last seen by this node (" + origin
+                + "). At run time, the dynamic configuration in the DCS takes precedence.");
         settings.warnings().forEach(warning -> out.println("# " + warning));
         out.print(EffectiveConfig.dynamic(clusters));
         return 0;
     }
 
-    /** Of this node's own, and without what a new cluster begins with: that is told where the cluster's is. */
-    private static Document holding(LauncherConfig config, ProviderCatalog catalog) {
+    /** Returns the local settings in effect, without bootstrap.dcs, which is printed as dynamic configuration. */
+    private static Document effectiveLocal(LauncherConfig config, ProviderCatalog catalog) {
         Document written = config.document();
-        Document holding = EffectiveConfig.holding(written, Schema.local(), LauncherConfig.check(written, catalog))
-                .without(FIRST_OF_CLUSTER);
+        Document holding = EffectiveConfig.inEffect(written, Schema.local(), LauncherConfig.check(written, catalog))
+                .without(BOOTSTRAP_DCS);
         for (String section : written.values().keySet()) {
-            boolean store = catalog.forSection(section).isPresent() || LauncherConfig.FOREIGN_STORES.contains(section);
-            if (store && !section.equals(config.store().section())) {
+            boolean store = catalog.forSection(section).isPresent()
+                    || LauncherConfig.OTHER_PATRONI_DCS_SECTIONS.contains(section);
+            if (store && !section.equals(config.dcs().section())) {
                 holding = holding.without(List.of(section));
             }
         }
@@ -209,9 +211,9 @@ final class ConfigCommands {
         return holding;
     }
 
-    private static Document clusters(Map<String, Object> dynamic, String origin, Settings settings) {
-        Document holding =
-                EffectiveConfig.holding(Document.of(dynamic, origin), Schema.dynamic(), SchemaCheck.ofDynamic(dynamic));
+    private static Document effectiveDynamic(Map<String, Object> dynamic, String origin, Settings settings) {
+        Document holding = EffectiveConfig.inEffect(
+                Document.of(dynamic, origin), Schema.dynamic(), SchemaCheck.ofDynamic(dynamic));
         Map<String, Duration> timers = Map.of(
                 "ttl", settings.ttl(), "loop_wait", settings.loopWait(), "retry_timeout", settings.retryTimeout());
         for (Map.Entry<String, Duration> timer : timers.entrySet()) {
@@ -226,17 +228,16 @@ final class ConfigCommands {
         return holding;
     }
 
-    private static Map<String, String> worked(LauncherConfig config) {
+    private static Map<String, String> derivedValues(LauncherConfig config) {
         Map<String, String> worked = new TreeMap<>();
         worked.put("restapi.connect_address", config.rest().connect().toString());
         var network = config.postgres().network();
+        worked.put("postgresql.connect_address", network.connect().toString());
         worked.put(
-                "postgresql.connect_address",
-                new Address(network.connect().host(), network.connect().port()).toString());
-        worked.put(
-                "postgresql.config_dir", config.postgres().folders().configDir().toString());
-        worked.put("postgresql.pgpass", config.postgres().folders().pgpass().toString());
-        worked.put("regent.state_dir", config.own().stateDir().toString());
+                "postgresql.config_dir",
+                config.postgres().directories().configDir().toString());
+        worked.put("postgresql.pgpass", config.postgres().directories().pgpass().toString());
+        worked.put("regent.state_dir", config.regent().stateDir().toString());
         return worked;
     }
 
@@ -245,10 +246,15 @@ final class ConfigCommands {
         return 0;
     }
 
-    /** Asks for a missing password where there is a terminal; where Java takes a pipe for one, it is read from there. */
+    /** Generates a configuration from the running server at {@code dsn}. Prompts for a missing password. */
     @SuppressWarnings("SystemConsoleNull")
     int generate(String dsn) throws ConfigException, IOException {
-        Dsn target = Dsn.parse(dsn, environment);
+        ConnInfo target;
+        try {
+            target = ConnInfo.resolve(dsn, environment);
+        } catch (IllegalArgumentException e) {
+            throw new ConfigException("--dsn " + e.getMessage());
+        }
         Console console = System.console();
         if (target.password().isEmpty() && console != null) {
             char[] password = console.readPassword("Please enter the user password:");
@@ -258,7 +264,7 @@ final class ConfigCommands {
         return 0;
     }
 
-    /** The file may hold a password, now or later: it is private. */
+    /** Writes the text to standard output, or to the file with mode 0600 because it may contain passwords. */
     private void write(String text) throws IOException {
         if (file.isEmpty()) {
             out.print(text);

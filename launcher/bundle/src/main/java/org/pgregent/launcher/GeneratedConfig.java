@@ -16,22 +16,23 @@ import java.util.Optional;
 import java.util.Properties;
 import java.util.Set;
 import org.pgregent.core.model.NumberKey;
-import org.pgregent.launcher.config.Address;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.process.UnixSocketFactory;
 
-/** A configuration for a server that runs already, from what it says of itself. What it cannot know says FIXME. */
+/** Generates a configuration from the settings of a running PostgreSQL server. */
 final class GeneratedConfig {
 
-    /** Patroni's word for what a person has to fill in. */
+    /** Patroni's placeholder for a value that the operator must fill in. */
     static final String FIXME = "#FIXME";
 
-    /** This node's alone; everything else that is set is the cluster's. */
+    /** Parameters that go into the local configuration; all others go into bootstrap.dcs. */
     private static final Set<String> LOCAL =
             Set.of("archive_command", "restore_command", "archive_cleanup_command", "recovery_end_command");
 
-    /** Said elsewhere in the configuration, or by the agent itself. */
-    private static final Set<String> ELSEWHERE = Set.of(
+    /** Parameters that are omitted because another configuration key or the agent itself sets them. */
+    private static final Set<String> OMITTED = Set.of(
             "cluster_name",
             "config_file",
             "data_directory",
@@ -57,23 +58,19 @@ final class GeneratedConfig {
         this.address = address;
     }
 
-    /**
-     * @param target where and as whom to connect
-     * @throws ConfigException if that is not possible, or not as superuser
-     */
-    static Map<String, Object> from(Dsn target, String host, String address) throws ConfigException {
+    static Map<String, Object> from(ConnInfo target, String host, String address) throws ConfigException {
         Properties login = new Properties();
         login.setProperty("user", target.user());
         target.password().ifPresent(password -> login.setProperty("password", password));
         login.setProperty("connectTimeout", "5");
         Optional<Path> socket = target.socket();
         socket.ifPresent(path -> UnixSocketFactory.use(path, login));
-        Address at = new Address(socket.isPresent() ? "localhost" : target.host(), target.port());
+        HostPort at = new HostPort(socket.isPresent() ? "localhost" : target.host(), target.port());
         String url = "jdbc:postgresql://" + at + "/" + target.database();
         try (Connection connection = DriverManager.getConnection(url, login)) {
             return new GeneratedConfig(connection, target.password().orElse(FIXME), host, address).document();
         } catch (SQLException e) {
-            // The driver takes a socket without a server for a port without one.
+            // The JDBC driver's error names a TCP port even for a Unix socket, so use the underlying error's message.
             String why = socket.isPresent() && e.getCause() instanceof ConnectException nobody
                     ? nobody.getMessage()
                     : e.getMessage();
@@ -83,9 +80,10 @@ final class GeneratedConfig {
     }
 
     private Map<String, Object> document() throws SQLException, ConfigException {
-        if (!one("SELECT rolsuper FROM pg_roles WHERE rolname = current_user").equals("t")) {
-            throw new ConfigException("the user " + one("SELECT current_user")
-                    + " is no superuser: name one in --dsn, for only a superuser sees all settings");
+        if (!queryValue("SELECT rolsuper FROM pg_roles WHERE rolname = current_user")
+                .equals("t")) {
+            throw new ConfigException("the user " + queryValue("SELECT current_user")
+                    + " is not a superuser: specify one in --dsn, because only a superuser can read all settings");
         }
         Map<String, String> settings = settings();
         String data = setting("data_directory");
@@ -111,7 +109,7 @@ final class GeneratedConfig {
 
     private Map<String, Object> postgresql(String data, Map<String, Object> parameters) throws SQLException {
         Map<String, Object> section = new LinkedHashMap<>();
-        // A server that listens at sockets alone has to be reached by other nodes from now on.
+        // An empty listen_addresses means Unix sockets only. Use this host's address then, so other nodes can connect.
         String listen = setting("listen_addresses");
         section.put("listen", (listen.isEmpty() ? address : listen) + ":" + setting("port"));
         section.put("connect_address", address + ":" + setting("port"));
@@ -121,14 +119,14 @@ final class GeneratedConfig {
         if (!confDir.isEmpty() && !confDir.equals(data)) {
             section.put("config_dir", confDir);
         }
-        String bin = one("SELECT setting FROM pg_config WHERE name = 'BINDIR'");
+        String bin = queryValue("SELECT setting FROM pg_config WHERE name = 'BINDIR'");
         if (!bin.isEmpty()) {
             section.put("bin_dir", bin);
         }
         section.put(
                 "authentication",
                 ordered(
-                        "superuser", ordered("username", one("SELECT current_user"), "password", password),
+                        "superuser", ordered("username", queryValue("SELECT current_user"), "password", password),
                         "replication", ordered("username", "replicator", "password", FIXME),
                         "rewind", ordered("username", "rewind_user", "password", FIXME)));
         rules("hba_file", "pg_hba", confDir + "/pg_hba.conf", section, parameters);
@@ -139,7 +137,7 @@ final class GeneratedConfig {
         return section;
     }
 
-    /** The rules themselves if the file is in its usual place; else where it is. */
+    /** Copies the pg_hba or pg_ident rules, or only the file's path if the file is not in its default location. */
     private void rules(
             String setting, String key, String usual, Map<String, Object> section, Map<String, Object> parameters)
             throws SQLException {
@@ -148,7 +146,7 @@ final class GeneratedConfig {
             parameters.put(setting, file);
             return;
         }
-        List<String> lines = one("SELECT pg_read_file(current_setting('" + setting + "'))")
+        List<String> lines = queryValue("SELECT pg_read_file(current_setting('" + setting + "'))")
                 .lines()
                 .map(String::strip)
                 .filter(line -> !line.isEmpty() && !line.startsWith("#"))
@@ -159,7 +157,6 @@ final class GeneratedConfig {
         }
     }
 
-    /** What was set in a file or on the command line, not what this connection brought along. */
     private Map<String, String> settings() throws SQLException {
         Map<String, String> settings = new LinkedHashMap<>();
         try (PreparedStatement query = server.prepareStatement(
@@ -169,7 +166,7 @@ final class GeneratedConfig {
                 ResultSet rows = query.executeQuery()) {
             while (rows.next()) {
                 String name = rows.getString(1).toLowerCase(Locale.ROOT);
-                if (!ELSEWHERE.contains(name)) {
+                if (!OMITTED.contains(name)) {
                     settings.put(name, rows.getString(2));
                 }
             }
@@ -178,10 +175,10 @@ final class GeneratedConfig {
     }
 
     private String setting(String name) throws SQLException {
-        return one("SELECT current_setting('" + name + "')");
+        return queryValue("SELECT current_setting('" + name + "')");
     }
 
-    private String one(String sql) throws SQLException {
+    private String queryValue(String sql) throws SQLException {
         try (PreparedStatement query = server.prepareStatement(sql);
                 ResultSet rows = query.executeQuery()) {
             return rows.next() ? Optional.ofNullable(rows.getString(1)).orElse("") : "";

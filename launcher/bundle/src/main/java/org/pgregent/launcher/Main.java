@@ -10,23 +10,24 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.pgregent.core.agent.Agent;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.ConfigSource;
-import org.pgregent.launcher.config.Document;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.config.Variables;
 import org.pgregent.launcher.config.WitnessConfig;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
 import org.pgregent.launcher.ctl.CtlMain;
 import org.pgregent.launcher.demo.DemoCommand;
 import org.pgregent.launcher.log.ProgramLog;
 import org.pgregent.launcher.notify.ServiceManager;
 import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.rest.Requests;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.rest.client.RestRequests;
 import org.pgregent.launcher.run.Node;
+import org.pgregent.launcher.run.NodeLifecycle;
 import org.pgregent.launcher.run.Signals;
 import org.pgregent.launcher.run.Witness;
-import org.pgregent.launcher.run.Work;
 import org.pgregent.launcher.security.AsUser;
 import picocli.CommandLine;
 import picocli.CommandLine.ArgGroup;
@@ -37,7 +38,6 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
-/** The program. Exit codes: 0 ended as asked, 1 configuration or any other error, 2 wrong command line, 5 lines of the log were lost. */
 @Command(
         name = "regent",
         mixinStandardHelpOptions = true,
@@ -45,27 +45,27 @@ import picocli.CommandLine.Spec;
         sortOptions = false,
         usageHelpWidth = 120,
         description = {
-            "Keeps a PostgreSQL cluster available: one agent beside each server, and a consensus store that says who leads.",
+            "High availability for PostgreSQL. One agent runs with each server, and the agents elect a leader through a distributed configuration store (DCS).",
             ""
         },
         footer = {
             "",
             "First steps",
-            "  regent demo                  a cluster of three on this machine, in a temporary folder; Ctrl-C removes it",
-            "  regent demo --kill-primary   the same, and shows what happens when the primary dies",
-            "  regent --generate-sample-config node1.yml      a configuration to begin with; then edit it",
-            "  regent --validate-config node1.yml             all that is wrong with it, at once",
-            "  regent --print-effective-config node1.yml      the values in effect, and their sources",
-            "  regent node1.yml             an agent for one node",
+            "  regent demo                  run a temporary three-node cluster on this machine; Ctrl-C removes it",
+            "  regent demo --kill-primary   run the demo cluster, kill its primary and show the failover",
+            "  regent --generate-sample-config node1.yml      write a sample configuration to edit",
+            "  regent --validate-config node1.yml             report all problems in the configuration",
+            "  regent --print-effective-config node1.yml      show the values in effect and their sources",
+            "  regent node1.yml             run the agent for one node",
             "",
-            "A configuration (other keys are ignored, so Patroni's own files will do)",
-            "  scope: main                          # the cluster",
-            "  name: node1                          # this node, unique in the cluster",
+            "Example configuration (unknown keys are ignored, so existing Patroni files work)",
+            "  scope: main                          # the cluster name",
+            "  name: node1                          # the node name, unique in the cluster",
             "  restapi:",
             "    listen: 10.0.0.1:8008",
             "  zookeeper:",
             "    hosts: ['10.0.0.7:2181', '10.0.0.8:2181', '10.0.0.9:2181']",
-            "  bootstrap:                           # only for making a new cluster",
+            "  bootstrap:                           # used only to create a new cluster",
             "    dcs: {ttl: 30, loop_wait: 10, retry_timeout: 10}",
             "    initdb: [data-checksums, {encoding: UTF8}]",
             "    pg_hba:",
@@ -79,7 +79,7 @@ import picocli.CommandLine.Spec;
             "      superuser: {username: postgres, password: ...}",
             "      replication: {username: replicator, password: ...}",
             "",
-            "No ZooKeeper at hand? Let the agents be one (the same on every node, but for the id):",
+            "Without an external DCS, the agents can run an embedded ZooKeeper (the same on every node, except for id):",
             "  zookeeper:",
             "    embedded:",
             "      id: 1",
@@ -87,22 +87,21 @@ import picocli.CommandLine.Spec;
             "      secret: at-least-16-characters",
             "      servers: {1: '10.0.0.1:2888:3888:2181', 2: '10.0.0.2:2888:3888:2181', 3: '10.0.0.3:2888:3888:2181'}",
             "",
-            "Only two machines for PostgreSQL? A third agent without it keeps the quorum: no section postgresql, but",
+            "With only two PostgreSQL hosts, add a witness as the third ZooKeeper server. Omit its postgresql section and set:",
             "  regent: {witness: true}",
             "",
             "Manage a cluster: bin/regentctl, or 'regent ctl': list, switchover, restart, edit-config ... (regent ctl --help).",
-            "Ask a running agent: curl http://10.0.0.1:8008/cluster  and, on its own host, /regent/explain for what it",
-            "decided last and why. Started as root, the agent becomes the owner of the data folder, or postgres.",
-            "Stop it with SIGTERM: it stops PostgreSQL and hands over, then ends with exit code 0. SIGHUP makes it read its",
-            "configuration again; what needs a restart is named in a warning.",
+            "Query a running agent: curl http://10.0.0.1:8008/cluster. On the agent's host, /regent/explain shows its last",
+            "decision and the reason. If started as root, the agent runs as the owner of the data directory, or as postgres.",
+            "On SIGTERM the agent stops PostgreSQL, hands over leadership and exits with code 0. On SIGHUP it reloads its",
+            "configuration and logs a warning for settings that require a restart.",
             "",
-            "Exit codes: 0 done, 1 configuration or any other error, 2 wrong command line, 5 lines of the log were"
-                    + " lost."
+            "Exit codes: 0 success, 1 configuration or other error, 2 invalid command line, 5 log lines were lost."
         },
         subcommands = {DemoCommand.class, RulesCommand.class, Main.StageCommand.class, WarmUp.class})
 public final class Main implements Callable<Integer> {
 
-    /** Lines of the log could not be written before the end. */
+    /** The exit code if some log lines could not be written before the process exited. */
     private static final int LOG_LOST = 5;
 
     @Spec
@@ -113,65 +112,72 @@ public final class Main implements Callable<Integer> {
             arity = "0..1",
             paramLabel = "FILE.yml",
             description =
-                    "The node's configuration: a YAML file, or a folder of them. Without it the PATRONI_* variables of"
-                            + " the environment are the configuration. With --generate-... the file to write.")
+                    "The node's configuration: a YAML file, or a directory of YAML files. If omitted, the PATRONI_*"
+                            + " environment variables are used. With --generate-..., the file to write.")
     private Path source;
 
     @ArgGroup
-    private Instead instead = new Instead();
+    private ConfigActions configActions = new ConfigActions();
 
-    /** In place of running. */
-    static final class Instead {
+    /** Mutually exclusive options that process a configuration instead of running the agent. */
+    static final class ConfigActions {
         @Option(
                 names = "--validate-config",
                 description =
-                        "Tell all that is wrong with the configuration, one a line with key, value, reason and remedy;"
-                                + " problems that depend on this host or this moment are marked (ignorable). Exit code 1 if there is any.")
+                        "Report all problems in the configuration, one per line with key, value, reason and remedy;"
+                                + " problems that depend on the current state of this host are marked (ignorable). Exits with 1 if there are problems.")
         private boolean validate;
 
         @Option(
                 names = "--print-effective-config",
-                description = "Print the values in effect and the source of each; secrets stay hidden.")
+                description = "Print the values in effect and the source of each; secrets are masked.")
         private boolean printEffective;
 
-        @Option(names = "--generate-sample-config", description = "Write a configuration to begin with.")
+        @Option(names = "--generate-sample-config", description = "Write a sample configuration.")
         private boolean generateSample;
 
         @Option(
                 names = "--generate-config",
-                description = "Write a configuration for a PostgreSQL that runs already (see --dsn).")
+                description = "Generate a configuration from a running PostgreSQL server (see --dsn).")
         private boolean generate;
     }
 
     @Option(
             names = {"-i", "--ignore-listen-port"},
-            description = "With --validate-config: do not mind ports that are in use, such as a running agent's.")
+            description =
+                    "With --validate-config: do not report ports that are in use, for example by a running agent.")
     private boolean ignoreListenPort;
 
     @Option(
             names = {"-p", "--print"},
-            description = "With --validate-config: print the configuration as it was read, secrets hidden.")
+            description = "With --validate-config: print the configuration as it was read, with secrets masked.")
     private boolean print;
 
     @Option(
             names = "--dsn",
             paramLabel = "DSN",
             defaultValue = "",
-            description = "With --generate-config: where and as which superuser to connect, such as"
-                    + " 'host=localhost user=postgres'; without a host by the socket on this machine, if there is one."
-                    + " The password is asked for, or taken from PGPASSWORD.")
+            description = "With --generate-config: the connection string for a superuser, such as"
+                    + " 'host=localhost user=postgres'; without a host, the local Unix socket is used if it exists."
+                    + " The password is taken from PGPASSWORD or prompted for.")
     private String dsn = "";
 
-    @Option(names = "--reread", hidden = true, description = "Where the staged configuration was read from.")
+    @Option(
+            names = "--reread",
+            hidden = true,
+            description = "The original configuration path, to reload after dropping root privileges.")
     private Path reread;
 
-    @Option(names = "--reread-variables", hidden = true, description = "The variables it was read with.")
+    @Option(
+            names = "--reread-variables",
+            hidden = true,
+            description = "The file with the PATRONI_* variables saved before dropping root privileges.")
     private Path rereadVariables;
 
     @Option(
             names = "--plugins",
             hidden = true,
-            description = "The folder to which the configured plug-ins were copied.")
+            description = "The directory to which the configured plug-ins were copied.")
     private Path plugins;
 
     private boolean filesAtStart;
@@ -182,7 +188,7 @@ public final class Main implements Callable<Integer> {
             return;
         }
         Jvm.setDefaults();
-        Requests.mayNameHosts();
+        RestRequests.allowHostHeader();
         ProgramLog log = ProgramLog.start();
         try {
             int code = execute(arguments);
@@ -191,13 +197,12 @@ public final class Main implements Callable<Integer> {
             log.flush();
             e.printStackTrace();
         } finally {
-            // A library's thread must not keep a process alive that has no agent: the service manager would not restart
-            // it.
+            // Halt the JVM: a library's thread could keep it alive, and then systemd would not restart the agent.
             Runtime.getRuntime().halt(1);
         }
     }
 
-    /** One file and nothing else starts an agent: to read all the options' annotations first would be a good part of its start. */
+    /** Runs the command line. A lone YAML file argument bypasses picocli, which would slow down startup. */
     private static int execute(String[] arguments) {
         Main program = new Main();
         if (arguments.length == 1
@@ -211,47 +216,53 @@ public final class Main implements Callable<Integer> {
 
     @Override
     public Integer call() {
-        if (instead.generateSample || instead.generate || instead.validate || instead.printEffective) {
-            return guarded(this::withConfiguration);
+        if (configActions.generateSample
+                || configActions.generate
+                || configActions.validate
+                || configActions.printEffective) {
+            return reportingErrors(this::withConfiguration);
         }
-        if (source == null && System.getenv().keySet().stream().noneMatch(name -> name.startsWith(Variables.PREFIX))) {
-            throw new ParameterException(spec.commandLine(), "no configuration was named");
+        if (source == null
+                && System.getenv().keySet().stream().noneMatch(name -> name.startsWith(EnvironmentVariables.PREFIX))) {
+            throw new ParameterException(
+                    spec.commandLine(), "no configuration file was specified and no PATRONI_* variable is set");
         }
-        return guarded(() -> {
+        return reportingErrors(() -> {
             filesAtStart = source != null && Files.exists(source);
             Document document = ConfigSource.read(Optional.ofNullable(source), System.getenv());
             Role role = role(document, catalog(document), Optional.ofNullable(source));
-            Variables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
-            return AsUser.amRoot()
-                    ? runBelow(role.staging().prepare())
+            EnvironmentVariables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
+            return AsUser.isRunningAsRoot()
+                    ? runAsChild(role.staging().prepare())
                     : role.run().call();
         });
     }
 
-    /** What a configuration makes of this process. */
-    private record Role(Staging staging, Callable<Integer> run) {}
+    /** The steps that differ between a database node and a witness: dropping root privileges, and running. */
+    private record Role(PrivilegeDrop staging, Callable<Integer> run) {}
 
     private Role role(Document document, ProviderCatalog catalog, Optional<Path> files) throws ConfigException {
-        if (WitnessConfig.isAskedFor(document.values())) {
+        if (WitnessConfig.isWitness(document.values())) {
             WitnessConfig config = WitnessConfig.parse(document, catalog);
             return new Role(
-                    new Staging(config.own(), config.dataDir(), config.store(), document, files, System.getenv()),
+                    new PrivilegeDrop(config.own(), config.dataDir(), config.dcs(), document, files, System.getenv()),
                     () -> run(new Witness(config), config.log()));
         }
         LauncherConfig config = LauncherConfig.parse(document, catalog);
         return new Role(
-                new Staging(
-                        config.own(),
-                        config.postgres().folders().dataDir(),
-                        config.store(),
+                new PrivilegeDrop(
+                        config.regent(),
+                        config.postgres().directories().dataDir(),
+                        config.dcs(),
                         document,
                         files,
                         System.getenv()),
                 () -> run(
-                        new Node(config, catalog, this::again, next -> AgentProcess.relog(next.log())), config.log()));
+                        new Node(config, catalog, this::rereadConfig, next -> AgentProcess.reconfigureLog(next.log())),
+                        config.log()));
     }
 
-    private static int run(Work work, LogConfig log) throws ConfigException, InterruptedException {
+    private static int run(NodeLifecycle work, LogConfig log) throws ConfigException, InterruptedException {
         try (ServiceManager manager = ServiceManager.of(System.getenv())) {
             return AgentProcess.run(work, log, manager);
         }
@@ -261,34 +272,35 @@ public final class Main implements Callable<Integer> {
         return plugins == null ? ProviderCatalog.of(document.values()) : ProviderCatalog.with(Optional.of(plugins));
     }
 
-    /** The files as they are now, under the variables as they were at the start. */
-    private Document again() throws ConfigException {
-        Map<String, String> variables = rereadVariables == null ? System.getenv() : Staging.variables(rereadVariables);
-        // The staged copy stands in for a file that was there.
+    /** Rereads the configuration files, using the environment variables from startup. */
+    private Document rereadConfig() throws ConfigException {
+        Map<String, String> variables =
+                rereadVariables == null ? System.getenv() : PrivilegeDrop.variables(rereadVariables);
+        // If the agent was started as root, "source" is a copy of the configuration and "reread" is the original.
         Path files = reread == null ? source : reread;
         return files != null && (reread != null || filesAtStart)
-                ? ConfigSource.again(files, variables)
+                ? ConfigSource.readExisting(files, variables)
                 : ConfigSource.read(Optional.ofNullable(files), variables);
     }
 
     private int withConfiguration() throws ConfigException, IOException {
         ConfigCommands commands =
                 new ConfigCommands(Optional.ofNullable(source), System.getenv(), this::catalog, System.out, System.err);
-        if (instead.generateSample) {
+        if (configActions.generateSample) {
             return commands.sample();
         }
-        if (instead.generate) {
+        if (configActions.generate) {
             return commands.generate(dsn);
         }
-        return instead.validate ? commands.validate(!ignoreListenPort, print) : commands.printEffective();
+        return configActions.validate ? commands.validate(!ignoreListenPort, print) : commands.printEffective();
     }
 
-    /** Errors of the configuration are for people: their text alone, on standard error. */
-    private static int guarded(Callable<Integer> work) {
+    /** Runs a command and returns its exit code. Prints configuration and I/O errors without a stack trace. */
+    private static int reportingErrors(Callable<Integer> work) {
         try {
             return work.call();
         } catch (ConfigException e) {
-            ProgramLog.theOne().flush();
+            ProgramLog.instance().flush();
             e.problems().forEach(System.err::println);
             return 1;
         } catch (InterruptedException e) {
@@ -307,8 +319,8 @@ public final class Main implements Callable<Integer> {
         }
     }
 
-    /** The agent as a child of this process, which only passes signals on to it. */
-    private static int runBelow(List<String> command) throws IOException, InterruptedException {
+    /** Runs the agent as a child process, forwards signals to it and returns its exit code. */
+    private static int runAsChild(List<String> command) throws IOException, InterruptedException {
         ProcessBuilder builder =
                 new ProcessBuilder(command).inheritIO().directory(Path.of("/").toFile());
         AsUser.stripSecrets(builder.environment());
@@ -326,13 +338,13 @@ public final class Main implements Callable<Integer> {
                     .start()
                     .waitFor();
         } catch (IOException e) {
-            System.err.println("SIG" + signal + " could not be passed on: " + e.getMessage());
+            System.err.println("SIG" + signal + " could not be forwarded to the agent: " + e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
-    /** Prints the command an agent started as root goes on as, one word a line, for a shell to execute in its own place. */
+    /** Prints the command that runs the agent unprivileged, one argument per line, for a shell script to exec. */
     @Command(name = "internal-stage", hidden = true)
     static final class StageCommand implements Callable<Integer> {
         @Parameters(index = "0")
@@ -340,7 +352,7 @@ public final class Main implements Callable<Integer> {
 
         @Override
         public Integer call() {
-            return guarded(() -> {
+            return reportingErrors(() -> {
                 Document document = ConfigSource.read(Optional.of(source), System.getenv());
                 List<String> command = new Main()
                         .role(document, ProviderCatalog.of(document.values()), Optional.of(source))
@@ -349,17 +361,16 @@ public final class Main implements Callable<Integer> {
                 for (String word : command) {
                     if (word.indexOf('\n') >= 0) {
                         throw new ConfigException(
-                                "a path has a line break: " + word.replace('\n', '?') + ": rename it");
+                                "a path contains a line break: " + word.replace('\n', '?') + ": rename it");
                     }
                 }
-                Variables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
+                EnvironmentVariables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
                 command.forEach(System.out::println);
                 return 0;
             });
         }
     }
 
-    /** Read when asked for. */
     static final class OwnVersion implements CommandLine.IVersionProvider {
         @Override
         public String[] getVersion() {

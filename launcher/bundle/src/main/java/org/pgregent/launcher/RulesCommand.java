@@ -2,21 +2,21 @@ package org.pgregent.launcher;
 
 import java.io.PrintStream;
 import java.util.concurrent.Callable;
-import org.pgregent.core.decide.Chapter;
 import org.pgregent.core.decide.Rule;
+import org.pgregent.core.decide.RuleGroup;
 import org.pgregent.core.rules.RuleBook;
 import picocli.CommandLine.Command;
 
-/** For people who ask why an agent does what it does: its log names the rule that decided. */
+/** The {@code regent rules} command, which lists the decision rules that the agent's log refers to. */
 @Command(
         name = "rules",
         mixinStandardHelpOptions = true,
         usageHelpWidth = 120,
         description = {
-            "Prints the rules by which an agent decides, in the order in which it asks them. In each pass the first rule that applies"
-                    + " decides.",
+            "Prints the agent's decision rules in evaluation order. In each HA cycle, the first rule that applies"
+                    + " determines the action.",
             "",
-            "What a running agent decided last, and by which rule: regentctl explain"
+            "To see a running agent's last decision and its rule, use: regentctl explain"
         })
 final class RulesCommand implements Callable<Integer> {
 
@@ -28,7 +28,7 @@ final class RulesCommand implements Callable<Integer> {
 
     static void print(PrintStream out) {
         int number = 0;
-        for (Chapter chapter : RuleBook.CHAPTERS) {
+        for (RuleGroup chapter : RuleBook.CHAPTERS) {
             out.printf("%s%d. %s%n", number == 0 ? "" : System.lineSeparator(), ++number, chapter.title());
             for (Rule rule : chapter.rules()) {
                 out.printf("   - %s%s%n", rule.sentence(), rule.inPause() ? "" : " (not in pause)");

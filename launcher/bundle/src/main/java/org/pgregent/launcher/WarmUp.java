@@ -20,32 +20,31 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.ConfigSource;
-import org.pgregent.launcher.config.Document;
 import org.pgregent.launcher.config.LauncherConfig;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.source.ConfigSource;
 import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.process.Scratch;
 import org.pgregent.launcher.run.Node;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
 
 /**
- * Loads what an agent loads, so that the JVM can keep it in an archive: a node without a cluster runs for a moment in a folder of
- * its own, with a quorum of one and its REST interface, and is asked by a client of ours. It may make no cluster, so it starts no
- * PostgreSQL. Whatever fails here has been loaded by then; what is missing in the archive only takes longer to start.
+ * Loads an agent's classes for the JVM's class data sharing (CDS) archive by briefly running a node, with embedded
+ * ZooKeeper but no PostgreSQL. Failures are harmless: a class missing from the archive only loads more slowly.
  */
-@Command(name = WarmUp.NAME, hidden = true)
+@Command(name = Jvm.WARM_UP, hidden = true)
 final class WarmUp implements Callable<Integer> {
 
-    static final String NAME = "internal-warm-up";
-
     private static final Logger LOG = LoggerFactory.getLogger(WarmUp.class);
-    private static final String NOBODY = "127.0.0.1:1";
-    private static final Duration ANSWER = Duration.ofSeconds(2);
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final String UNUSED_ADDRESS = "127.0.0.1:1";
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** Without a section bootstrap no cluster is made. */
+    /** The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. */
     private static final String CONFIGURATION = """
             {scope: warm, name: up, restapi: {listen: '127.0.0.1:%2$d'},
              zookeeper: {embedded: {id: 1, data_dir: '%1$s/quorum', secret: nobody-else-is-to-know,
@@ -54,7 +53,7 @@ final class WarmUp implements Callable<Integer> {
                           authentication: {superuser: {username: a, password: b}, replication: {username: b}}}}
             """;
 
-    /** Whose classes are loaded by name, too: those that only a leader, or an agent with a PostgreSQL, comes to. */
+    /** All classes of these packages are loaded explicitly, because the short warm-up run uses only some. */
     private static final List<String> BY_NAME = List.of("org/pgregent/", "org/postgresql/");
 
     @Override
@@ -67,11 +66,11 @@ final class WarmUp implements Callable<Integer> {
                 open(catalog.forSection(section).orElseThrow(), section, folder);
             }
         } catch (ConfigException expected) {
-            LOG.debug("warming up: {}", expected.getMessage());
+            LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         } finally {
             Scratch.delete(folder);
         }
-        connectTo(NOBODY);
+        connectTo(UNUSED_ADDRESS);
         loadByName();
         return 0;
     }
@@ -88,7 +87,7 @@ final class WarmUp implements Callable<Integer> {
         running.setDaemon(true);
         running.start();
         HttpClient client = HttpClient.newHttpClient();
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
+        long deadline = System.nanoTime() + TIMEOUT.toNanos();
         for (String path : List.of("/patroni", "/cluster", "/config", "/history", "/primary", "/regent/explain")) {
             URI address = URI.create("http://127.0.0.1:" + ports.get(0) + path);
             while (!isAnswered(client, address) && running.isAlive() && System.nanoTime() - deadline < 0) {
@@ -96,21 +95,21 @@ final class WarmUp implements Callable<Integer> {
             }
         }
         node.stop();
-        running.join(PATIENCE.toMillis());
+        running.join(TIMEOUT.toMillis());
     }
 
     private static void run(Node node) {
         try {
             node.run(() -> {});
         } catch (ConfigException expected) {
-            LOG.debug("warming up: {}", expected.getMessage());
+            LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         }
     }
 
     private static boolean isAnswered(HttpClient client, URI address) throws InterruptedException {
         try {
             HttpRequest request =
-                    HttpRequest.newBuilder(address).timeout(ANSWER).build();
+                    HttpRequest.newBuilder(address).timeout(REQUEST_TIMEOUT).build();
             return client.send(request, BodyHandlers.ofString()).statusCode() > 0;
         } catch (IOException notYet) {
             return false;
@@ -118,11 +117,11 @@ final class WarmUp implements Callable<Integer> {
     }
 
     private static void open(DcsProvider provider, String section, Path folder) {
-        try (Dcs dcs = provider.connect(
-                new DcsConfig(section, Map.of("hosts", List.of(NOBODY)), "warm", folder, Duration.ofSeconds(30)))) {
+        try (Dcs dcs = provider.connect(new DcsConfig(
+                section, Map.of("hosts", List.of(UNUSED_ADDRESS)), "warm", folder, Duration.ofSeconds(30)))) {
             dcs.readAll("/", Duration.ofMillis(300));
         } catch (DcsException expected) {
-            LOG.debug("warming up: {}", expected.getMessage());
+            LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         }
     }
 
@@ -131,11 +130,10 @@ final class WarmUp implements Callable<Integer> {
             DriverManager.getConnection("jdbc:postgresql://" + nobody + "/x?user=x")
                     .close();
         } catch (SQLException expected) {
-            LOG.debug("warming up: {}", expected.getMessage());
+            LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         }
     }
 
-    /** A class that lacks something optional is left out. */
     private static void loadByName() throws IOException {
         Path place = Path.of(Jvm.ownClassPath());
         if (!Files.isRegularFile(place)) {
@@ -152,7 +150,7 @@ final class WarmUp implements Callable<Integer> {
                 try {
                     Class.forName(name, false, WarmUp.class.getClassLoader());
                 } catch (ClassNotFoundException | LinkageError incomplete) {
-                    LOG.debug("warming up without {}: {}", name, incomplete.toString());
+                    LOG.debug("Could not load class {} during warm-up: {}", name, incomplete.toString());
                 }
             }
         }

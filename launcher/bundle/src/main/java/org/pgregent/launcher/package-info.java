@@ -1,2 +1,2 @@
-/** The program around an agent: its command line, its process, and how it starts as another user. */
+/** The standalone program that runs an agent. Internal API. */
 package org.pgregent.launcher;

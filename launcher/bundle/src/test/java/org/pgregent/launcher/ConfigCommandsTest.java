@@ -22,12 +22,12 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.ConfigSource;
-import org.pgregent.launcher.config.Document;
-import org.pgregent.launcher.config.EffectiveConfig;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.launcher.config.LauncherConfig;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EffectiveConfig;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
@@ -48,13 +48,13 @@ class ConfigCommandsTest {
             """;
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private final ByteArrayOutputStream out = new ByteArrayOutputStream();
     private final ByteArrayOutputStream err = new ByteArrayOutputStream();
 
-    /** A store that checks its own section. */
-    private static final class Choosy implements DcsProvider {
+    /** A DCS provider that validates its own configuration section. */
+    private static final class ValidatingProvider implements DcsProvider {
         @Override
         public String name() {
             return "mine";
@@ -70,7 +70,7 @@ class ConfigCommandsTest {
             if (!config.settings().get("hosts").equals("good")) {
                 throw new DcsRefusedException("mine.hosts is bad; write good");
             }
-            return new MemoryDcs(new MemoryStore(System::nanoTime));
+            return new MemoryDcs(new MemoryDcsServer(System::nanoTime));
         }
     }
 
@@ -78,18 +78,18 @@ class ConfigCommandsTest {
         return new ConfigCommands(
                 Optional.of(file),
                 environment,
-                document -> ProviderCatalog.of(List.of(new StubProvider("etcd3"), new Choosy())),
+                document -> ProviderCatalog.of(List.of(new StubProvider("etcd3"), new ValidatingProvider())),
                 new PrintStream(out, true, StandardCharsets.UTF_8),
                 new PrintStream(err, true, StandardCharsets.UTF_8));
     }
 
-    private Path good(int restPort, int postgresPort) throws IOException {
-        Path bin = Files.createDirectories(folder.resolve("bin"));
+    private Path writeValidConfig(int restPort, int postgresPort) throws IOException {
+        Path bin = Files.createDirectories(directory.resolve("bin"));
         for (String program : List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind")) {
             Files.writeString(bin.resolve(program), "#!/bin/sh\necho \"$0 (PostgreSQL) 15.4 (Debian)\"\n");
             Files.setPosixFilePermissions(bin.resolve(program), PosixFilePermissions.fromString("rwx------"));
         }
-        return Files.writeString(folder.resolve("n.yml"), GOOD.formatted(restPort, postgresPort, folder));
+        return Files.writeString(directory.resolve("n.yml"), GOOD.formatted(restPort, postgresPort, directory));
     }
 
     private static int freePort() throws IOException {
@@ -98,39 +98,39 @@ class ConfigCommandsTest {
         }
     }
 
-    private String said() {
+    private String stderr() {
         return err.toString(StandardCharsets.UTF_8);
     }
 
-    private String printed() {
+    private String stdout() {
         return out.toString(StandardCharsets.UTF_8);
     }
 
     @Test
     void aGoodFileIsValidAndPrintedWithoutSecrets() throws Exception {
-        int code = commands(good(freePort(), freePort()), Map.of()).validate(true, true);
+        int code = commands(writeValidConfig(freePort(), freePort()), Map.of()).validate(true, true);
 
-        assertThat(said()).isEmpty();
+        assertThat(stderr()).isEmpty();
         assertThat(code).isZero();
-        assertThat(printed()).contains("scope: main").contains("(hidden)").doesNotContain("s3cret");
+        assertThat(stdout()).contains("scope: main").contains("(hidden)").doesNotContain("s3cret");
     }
 
     @Test
     void hintsDoNotMakeItInvalid() throws Exception {
-        Path file = good(freePort(), freePort());
+        Path file = writeValidConfig(freePort(), freePort());
         Files.writeString(file, Files.readString(file) + "scop: x\nwatchdog: {device: /dev/else}\n");
         int code = commands(file, Map.of("PATRONI_SKOPE", "x")).validate(true, false);
 
         assertThat(code).isZero();
-        assertThat(said().lines())
+        assertThat(stderr().lines())
                 .containsExactlyInAnyOrder(
                         "scop is not a known key and is ignored: did you mean scope? (hint)",
-                        "PATRONI_SKOPE is no variable of the configuration; it is ignored: did you mean PATRONI_SCOPE? (hint)");
+                        "PATRONI_SKOPE is not a known environment variable and is ignored: did you mean PATRONI_SCOPE? (hint)");
     }
 
     @Test
-    void allProblemsComeAtOnceEachOnceAndMarked() throws Exception {
-        Path file = Files.writeString(folder.resolve("bad.yml"), """
+    void reportsEveryProblemOnceAndMarksIgnorableOnes() throws Exception {
+        Path file = Files.writeString(directory.resolve("bad.yml"), """
                 scope: a/b
                 restapi: {listen: '127.0.0.1:%d', connect_address: 'localhost:8008'}
                 mine: {hosts: good}
@@ -140,78 +140,80 @@ class ConfigCommandsTest {
                   bin_dir: /nowhere
                   authentication: {superuser: {username: x}}
                   pg_ctl_timeout: soon
-                """.formatted(freePort(), freePort(), folder));
+                """.formatted(freePort(), freePort(), directory));
         int code = commands(file, Map.of("PATRONI_CTL_INSECURE", "perhaps")).validate(true, false);
 
         assertThat(code).isEqualTo(1);
-        assertThat(said().lines().map(line -> line.replaceFirst(":.*?( \\(ignorable\\))?$", "$1")))
+        assertThat(stderr().lines().map(line -> line.replaceFirst(":.*?( \\(ignorable\\))?$", "$1")))
                 .containsExactlyInAnyOrder(
-                        "scope 'a/b' has a slash",
+                        "scope 'a/b' contains a slash",
                         "name is not defined",
                         "postgresql.pg_ctl_timeout 'soon' is not an integer from 0 to 86400",
                         "postgresql.authentication.replication.username is not defined",
                         "ctl.insecure 'perhaps' is not a boolean",
                         "postgresql.bin_dir '/nowhere' does not exist",
                         "restapi.connect_address 'localhost (ignorable)",
-                        "postgresql.data_dir '" + folder + "' doesn't look like a valid data directory (ignorable)");
-        assertThat(said()).contains("PATRONI_CTL_INSECURE");
+                        "postgresql.data_dir '" + directory + "' doesn't look like a valid data directory (ignorable)");
+        assertThat(stderr()).contains("PATRONI_CTL_INSECURE");
     }
 
     @Test
-    void aMissingProgramIsNamedWithWhereItWasLookedFor() throws Exception {
-        Path file = good(freePort(), freePort());
-        Files.delete(folder.resolve("bin/pg_rewind"));
+    void reportsAMissingProgramWithItsSearchPath() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
+        Files.delete(directory.resolve("bin/pg_rewind"));
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said())
+        assertThat(stderr())
                 .startsWith("postgresql.bin_dir '%1$s' does not contain 'pg_rewind' in '%1$s': "
-                        .formatted(folder.resolve("bin")))
+                        .formatted(directory.resolve("bin")))
                 .hasLineCount(1);
 
         err.reset();
         Files.writeString(
                 file,
                 Files.readString(file)
-                        .replace("bin_dir: " + folder + "/bin", "bin_name: {pg_rewind: pg_rewind_nobody_has}"));
+                        .replace("bin_dir: " + directory + "/bin", "bin_name: {pg_rewind: pg_rewind_nobody_has}"));
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said())
-                .contains("postgresql.bin_dir '' does not contain 'pg_rewind_nobody_has' in '$PATH': install it");
+        assertThat(stderr())
+                .contains(
+                        "postgresql.bin_dir '' does not contain 'pg_rewind_nobody_has' in '$PATH': install the program");
     }
 
     @Test
-    void dataOfAnotherMajorVersionAreNamed() throws Exception {
-        Path file = good(freePort(), freePort());
-        Path data = Files.createDirectories(folder.resolve("data/global")).getParent();
+    void reportsADataDirectoryOfAnotherMajorVersion() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
+        Path data = Files.createDirectories(directory.resolve("data/global")).getParent();
         Files.writeString(data.resolve("global/pg_control"), "");
         Files.writeString(data.resolve("PG_VERSION"), "15\n");
-        assertThat(commands(file, Map.of()).validate(true, false)).as(said()).isZero();
+        assertThat(commands(file, Map.of()).validate(true, false)).as(stderr()).isZero();
 
         Files.writeString(data.resolve("PG_VERSION"), "14\n");
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said())
-                .startsWith("postgresql.data_dir '" + data + "' didn't pass validation: it is of PostgreSQL 14, and "
-                        + folder + "/bin/postgres is of 15: ");
+        assertThat(stderr())
+                .startsWith("postgresql.data_dir '" + data
+                        + "' didn't pass validation: the data directory belongs to PostgreSQL 14, but " + directory
+                        + "/bin/postgres is version 15: ");
     }
 
     @Test
-    void tagsThatSayTheSameThingAreOneTooMany() throws Exception {
-        Path file = good(freePort(), freePort());
+    void rejectsRedundantTags() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
         Files.writeString(
                 file,
                 Files.readString(file)
                         + "tags: {nofailover: false, failover_priority: 1, nosync: true, sync_priority: 0}\n");
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said().lines())
+        assertThat(stderr().lines())
                 .containsExactly(
-                        "tags Multiple of ('nofailover', 'failover_priority') provided: leave out one of them",
-                        "tags Multiple of ('nosync', 'sync_priority') provided: leave out one of them");
+                        "tags Multiple of ('nofailover', 'failover_priority') provided: remove one of them",
+                        "tags Multiple of ('nosync', 'sync_priority') provided: remove one of them");
     }
 
     @Test
     void aPortInUseIsIgnorableAndMayBeIgnored() throws Exception {
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            Path file = good(taken.getLocalPort(), freePort());
+            Path file = writeValidConfig(taken.getLocalPort(), freePort());
             assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-            assertThat(said())
+            assertThat(stderr())
                     .contains("Port " + taken.getLocalPort() + " is already in use.")
                     .contains("(ignorable)");
             assertThat(commands(file, Map.of()).validate(false, false)).isZero();
@@ -219,51 +221,52 @@ class ConfigCommandsTest {
     }
 
     @Test
-    void aStateFolderThatCannotBeMadeIsNamedWithItsRemedy() throws Exception {
-        Path file = good(freePort(), freePort());
+    void reportsAnUncreatableStateDirectoryWithARemedy() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
         Files.writeString(file, Files.readString(file) + "regent: {state_dir: " + file + "/state}\n");
 
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said())
-                .startsWith("regent.state_dir '" + file + "/state' cannot be made, for " + file + " is not a folder: ")
+        assertThat(stderr())
+                .startsWith("regent.state_dir '" + file + "/state' cannot be created because " + file
+                        + " is not a directory: ")
                 .contains("install -d -m 700 -o ")
                 .contains("(ignorable)");
     }
 
     @Test
-    void theUsualStateFolderWantsAFolderThatIsOpenToTheAgent() throws Exception {
+    void theDefaultStateDirectoryNeedsAWritableParent() throws Exception {
         Path closed = Files.createDirectory(
-                folder.resolve("mnt"),
+                directory.resolve("mnt"),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r-x------")));
-        Path file = good(freePort(), freePort());
-        Files.writeString(file, Files.readString(file).replace(folder + "/data", closed + "/data"));
+        Path file = writeValidConfig(freePort(), freePort());
+        Files.writeString(file, Files.readString(file).replace(directory + "/data", closed + "/data"));
 
         commands(file, Map.of()).validate(true, false);
-        String complaint = "regent.state_dir '" + closed + "/.data.regent' cannot be made, for " + closed;
-        // Root may write to any folder.
-        assertThat(said().startsWith(complaint)).isEqualTo(!Files.isWritable(closed));
+        String complaint = "regent.state_dir '" + closed + "/.data.regent' cannot be created because " + closed;
+        // Root can write to any directory, so the error is expected only for other users.
+        assertThat(stderr().startsWith(complaint)).isEqualTo(!Files.isWritable(closed));
     }
 
     @Test
-    void theStoreIsAskedForItsOwnSection() throws Exception {
-        Path file = good(freePort(), freePort());
+    void theDcsProviderValidatesItsSection() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
         Files.writeString(file, Files.readString(file).replace("hosts: good", "hosts: bad"));
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
-        assertThat(said()).isEqualToIgnoringNewLines("mine.hosts is bad; write good");
+        assertThat(stderr()).isEqualToIgnoringNewLines("mine.hosts is bad; write good");
     }
 
     @Test
-    void anUnreachableServerOfTheStoreIsIgnorable() throws Exception {
+    void anUnreachableDcsServerIsIgnorable() throws Exception {
         int port = freePort();
-        Path file = good(freePort(), freePort());
+        Path file = writeValidConfig(freePort(), freePort());
         Files.writeString(file, Files.readString(file) + "etcd3: {hosts: ['127.0.0.1:" + port + "']}\n");
         commands(file, Map.of()).validate(true, false);
-        assertThat(said()).contains("etcd3.hosts '127.0.0.1:" + port + "' is not reachable");
+        assertThat(stderr()).contains("etcd3.hosts '127.0.0.1:" + port + "' is not reachable");
     }
 
     @Test
-    void theEffectiveConfigurationSaysWhereEachValueCameFrom() throws Exception {
-        Path file = good(8008, 5432);
+    void theEffectiveConfigurationShowsTheSourceOfEachValue() throws Exception {
+        Path file = writeValidConfig(8008, 5432);
         Files.writeString(
                 file, Files.readString(file) + "bootstrap: {dcs: {ttl: 20, loop_wait: 10, retry_timeout: 8}}\n");
         int code = commands(
@@ -278,7 +281,7 @@ class ConfigCommandsTest {
                 .printEffective();
 
         assertThat(code).isZero();
-        assertThat(printed())
+        assertThat(stdout())
                 .contains("scope: main  # n.yml\n")
                 .contains("namespace: /db  # PATRONI_NAMESPACE\n")
                 .contains("  connect_address: \"127.0.0.1:8008\"  # default: listen\n")
@@ -291,8 +294,8 @@ class ConfigCommandsTest {
     }
 
     @Test
-    void theEffectiveConfigurationShowsOnlyWhatHolds() throws Exception {
-        Path file = good(8008, 5432);
+    void theEffectiveConfigurationOmitsIgnoredValues() throws Exception {
+        Path file = writeValidConfig(8008, 5432);
         Files.writeString(file, Files.readString(file) + """
                 bootstrap:
                   dcs:
@@ -313,8 +316,8 @@ class ConfigCommandsTest {
                         .printEffective())
                 .isZero();
 
-        assertThat(printed())
-                .contains("# Written, but without effect: ttl, thread_pool_size, tipo, raft.self_addr\n")
+        assertThat(stdout())
+                .contains("# Configured but ignored: ttl, thread_pool_size, tipo, raft.self_addr\n")
                 .contains("  use_pg_rewind: true  # bootstrap.dcs\n")
                 .contains("  pg_ctl_timeout: 99  # bootstrap.dcs\n")
                 .contains("  use_slots: true  # default\n")
@@ -326,7 +329,7 @@ class ConfigCommandsTest {
     }
 
     @Test
-    void aWitnessHasNothingOfPostgres() throws ConfigException {
+    void aWitnessHasNoPostgresSettings() throws ConfigException {
         Document witness = Document.of(Map.of("scope", "main", "regent", Map.of("witness", true)), "n.yml");
         assertThat(EffectiveConfig.local(witness, Map.of(), ProviderCatalog.onClassPath()))
                 .contains("witness: true  # n.yml\n", "level: INFO  # default\n")
@@ -334,8 +337,8 @@ class ConfigCommandsTest {
     }
 
     @Test
-    void theSampleIsWhatWeReadOurselves() throws Exception {
-        Path file = folder.resolve("sample.yml");
+    void theSampleConfigurationIsValid() throws Exception {
+        Path file = directory.resolve("sample.yml");
         assertThat(commands(file, Map.of()).sample()).isZero();
 
         assertThat(Files.getPosixFilePermissions(file)).isEqualTo(PosixFilePermissions.fromString("rw-------"));

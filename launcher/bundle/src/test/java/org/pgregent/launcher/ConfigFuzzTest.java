@@ -18,27 +18,30 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.config.ConfigDiff;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.ConfigSource;
-import org.pgregent.launcher.config.Document;
-import org.pgregent.launcher.config.EffectiveConfig;
 import org.pgregent.launcher.config.HostCheck;
-import org.pgregent.launcher.config.Key;
 import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.Schema;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Key;
+import org.pgregent.launcher.config.schema.Schema;
+import org.pgregent.launcher.config.source.ConfigDiff;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EffectiveConfig;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
 /**
- * Whatever the configuration file contains, the result must be a valid configuration or readable error messages, never a stack
+ * Fuzzes the configuration parser. Any input must yield a valid configuration or readable error messages, never a stack
  * trace.
  */
 class ConfigFuzzTest {
 
     private static final int INPUTS = 10_000;
 
-    /** The slow checks run for every tenth input only. */
+    /**
+     * The slow checks (printing the effective configuration and checking the host) run only for every tenth fuzzed
+     * input.
+     */
     private static final int SLOW = 10;
 
     private static final String SECRET = "s3cret-7f";
@@ -66,7 +69,7 @@ class ConfigFuzzTest {
             """;
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private final ProviderCatalog catalog =
             ProviderCatalog.of(List.of(new StubProvider("zookeeper"), new StubProvider("mine")));
@@ -82,21 +85,25 @@ class ConfigFuzzTest {
         return ConfigSource.read(Optional.empty(), Map.of("PATRONI_CONFIGURATION", text));
     }
 
-    /** Everything that is done with a configuration before the agent touches anything outside. */
-    private void digest(Map<String, String> environment, String input, boolean secrets) {
+    /**
+     * Reads and validates a fuzzed configuration as the agent does at startup. Asserts that only ConfigException is
+     * thrown, and that no resulting message is blank, contains a stack trace or (if {@code secrets} is set) reveals the
+     * secret.
+     */
+    private void parseAndCheck(Map<String, String> environment, String input, boolean secrets) {
         List<String> said = new ArrayList<>();
         try {
             Document document = ConfigSource.read(Optional.empty(), environment);
             LauncherConfig.check(document, catalog).forEach(problem -> said.add(problem.marked()));
             if (++inputs % SLOW == 0) {
                 said.add(EffectiveConfig.local(document, Map.of(), catalog));
-                HostCheck.of(withoutStores(document), false).forEach(problem -> said.add(problem.marked()));
+                HostCheck.of(withoutDcsSections(document), false).forEach(problem -> said.add(problem.marked()));
             }
             ConfigDiff diff = ConfigDiff.between(good, document);
             said.addAll(diff.restart());
             said.add(diff.merged().toString());
             LauncherConfig config = LauncherConfig.parse(document, catalog);
-            said.add(config.rest() + " " + config.store() + " " + config.connUrl() + " " + config.basePath());
+            said.add(config.rest() + " " + config.dcs() + " " + config.connUrl() + " " + config.basePath());
             said.addAll(config.hints(catalog));
             LauncherConfig.parse(diff.merged(), catalog);
             accepted++;
@@ -108,7 +115,7 @@ class ConfigFuzzTest {
             throw new AssertionError("not a message but " + e + " for:\n" + input, e);
         }
         for (String line : said) {
-            // Checked without AssertJ first, because assertions are slow for a hundred thousand lines.
+            // Call AssertJ only for a line that is known to be bad, because it is too slow for 100,000 lines.
             if (line.isBlank()
                     || line.contains("\tat ")
                     || line.contains("java.lang.")
@@ -118,8 +125,8 @@ class ConfigFuzzTest {
         }
     }
 
-    /** Without the stores' sections, so that no server is contacted. */
-    private static Document withoutStores(Document document) {
+    /** Removes the DCS sections from the document, so that the host check contacts no server. */
+    private static Document withoutDcsSections(Document document) {
         Document rest = document;
         for (String store : List.of("consul", "etcd", "etcd3", "kubernetes", "zookeeper")) {
             rest = rest.without(List.of(store));
@@ -131,7 +138,7 @@ class ConfigFuzzTest {
     void damagedText() {
         for (int seed = 0; seed < INPUTS; seed++) {
             String text = damaged(new Random(seed));
-            digest(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, false);
+            parseAndCheck(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, false);
         }
         assertThat(accepted).as("inputs that are still a configuration").isGreaterThan(INPUTS / 50);
         assertThat(refused).as("inputs that are none").isGreaterThan(INPUTS / 4);
@@ -167,7 +174,7 @@ class ConfigFuzzTest {
                 document = document.with(path, value, "fuzz");
             }
             String text = Json.spaced(document.values());
-            digest(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, true);
+            parseAndCheck(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, true);
         }
         assertThat(refused).as("inputs that are refused").isGreaterThan(INPUTS / 4);
     }
@@ -216,14 +223,14 @@ class ConfigFuzzTest {
                 environment.put(
                         "PATRONI_" + name, String.valueOf(value(random, 2)).replace('\u0000', '0'));
             }
-            digest(environment, "seed " + seed + ":\n" + environment, false);
+            parseAndCheck(environment, "seed " + seed + ":\n" + environment, false);
         }
     }
 
-    /** Runs {@code --validate-config} and checks its output. */
+    /** Runs {@code --validate-config} on corrupted files; its output must contain no stack trace. */
     @Test
-    void whatTheValidationPrints() throws IOException, ConfigException {
-        Path file = folder.resolve("n.yml");
+    void validationPrintsNoStackTrace() throws IOException, ConfigException {
+        Path file = directory.resolve("n.yml");
         for (int seed = 0; seed < 300; seed++) {
             String text = damaged(new Random(seed));
             Files.write(file, text.getBytes(StandardCharsets.UTF_8));

@@ -12,8 +12,9 @@ import org.assertj.core.api.InstanceOfAssertFactories;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.security.AsUser;
+import org.pgregent.pg.config.ConnInfo;
 
 class GeneratedConfigIT {
 
@@ -24,7 +25,7 @@ class GeneratedConfigIT {
             """;
     private static final String STOP = "\"$2/pg_ctl\" -m immediate -D \"$1/data\" stop";
 
-    /** Runs the script as another user, because PostgreSQL does not run as root. */
+    /** Runs the shell script, as postgres if the test runs as root, because PostgreSQL refuses to run as root. */
     private static int shell(String script, Path folder) throws Exception {
         List<String> command = List.of(
                 "sh",
@@ -34,7 +35,9 @@ class GeneratedConfigIT {
                 folder.toString(),
                 TestedPostgres.binDir().toString());
         return new ProcessBuilder(
-                        AsUser.amRoot() ? AsUser.named("postgres").orElseThrow().prefix(command) : command)
+                        AsUser.isRunningAsRoot()
+                                ? AsUser.named("postgres").orElseThrow().prefix(command)
+                                : command)
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                 .directory(folder.toFile())
@@ -43,20 +46,20 @@ class GeneratedConfigIT {
     }
 
     @Test
-    void aServerIsAskedThroughItsSocket(@TempDir Path folder) throws Exception {
+    void queriesAServerThroughItsUnixSocket(@TempDir Path folder) throws Exception {
         Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
         try {
             assertThat(shell(START, folder)).isZero();
-            Dsn there = Dsn.parse("host=" + folder + " port=7 user=postgres", Map.of());
+            ConnInfo there = ConnInfo.resolve("host=" + folder + " port=7 user=postgres", Map.of());
             assertThat(GeneratedConfig.from(there, "n1", "10.0.0.1").get("postgresql"))
                     .asInstanceOf(InstanceOfAssertFactories.map(String.class, Object.class))
                     .containsEntry("data_dir", folder + "/data")
                     .containsEntry("listen", "10.0.0.1:7");
 
-            Dsn nobody = Dsn.parse("host=" + folder + " port=8 user=postgres", Map.of());
+            ConnInfo nobody = ConnInfo.resolve("host=" + folder + " port=8 user=postgres", Map.of());
             assertThatThrownBy(() -> GeneratedConfig.from(nobody, "n1", "10.0.0.1"))
                     .isInstanceOf(ConfigException.class)
-                    .hasMessageContaining("no connection to " + folder + "/.s.PGSQL.8");
+                    .hasMessageContaining("cannot connect to " + folder + "/.s.PGSQL.8");
         } finally {
             shell(STOP, folder);
         }

@@ -8,19 +8,22 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.Document;
-import org.pgregent.launcher.config.Key;
-import org.pgregent.launcher.config.Kind;
 import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.Schema;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Key;
+import org.pgregent.launcher.config.schema.Kind;
+import org.pgregent.launcher.config.schema.Schema;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
-/** A key that counts as used must change what is read, and one that is said to have no effect must not. */
+/**
+ * Checks the schema against the parser: a key marked as used must change the parsed configuration, and a key marked as
+ * having no effect must not.
+ */
 class KeysTakeEffectTest {
 
-    private static final Document LEAST = Document.of(
+    private static final Document MINIMAL = Document.of(
             Map.of(
                     "scope", "main",
                     "name", "n1",
@@ -43,7 +46,7 @@ class KeysTakeEffectTest {
                                             Map.of("username", "w")))),
             "test");
 
-    /** Values for keys that do not accept any text. */
+    /** Sample values for keys that do not accept arbitrary text. */
     private static final Map<String, Object> SAMPLES = Map.ofEntries(
             Map.entry("regent.state_dir", "/x/s"),
             Map.entry("restapi.listen", "b:3"),
@@ -63,8 +66,11 @@ class KeysTakeEffectTest {
             Map.entry("regent.minimum_ttl", 7),
             Map.entry("log.dir", System.getProperty("java.io.tmpdir")));
 
-    /** Keys that are not read by the records, each with its reader and the test for it. */
-    private static final Map<String, String> ELSEWHERE = Map.of(
+    /**
+     * Configuration keys that this test skips because they are not parsed into {@link LauncherConfig}. Each value names
+     * the code that reads the key instead, or the test that covers it.
+     */
+    private static final Map<String, String> READ_ELSEWHERE = Map.of(
             "regent.witness", "Main: WitnessConfigTest",
             "ctl.insecure", "regentctl, by ClientConfig",
             "ctl.authentication.username", "regentctl, by ClientConfig",
@@ -76,7 +82,7 @@ class KeysTakeEffectTest {
             "postgresql.replication", "OldLayouts, before the records are read",
             "postgresql.pg_rewind", "OldLayouts, before the records are read");
 
-    private static final Set<String> OF_TLS = Set.of(
+    private static final Set<String> TLS_KEYS = Set.of(
             "restapi.keyfile",
             "restapi.keyfile_password",
             "restapi.cafile",
@@ -84,7 +90,7 @@ class KeysTakeEffectTest {
             "restapi.verify_client",
             "restapi.https_extra_headers");
 
-    private static final Set<String> STORES =
+    private static final Set<String> DCS_SECTIONS =
             Set.of("consul", "etcd", "etcd3", "zookeeper", "exhibitor", "kubernetes", "raft");
 
     private final ProviderCatalog catalog = ProviderCatalog.of(List.of(new StubProvider("zookeeper")));
@@ -95,11 +101,15 @@ class KeysTakeEffectTest {
         return Schema.local().keys().stream()
                 .filter(key -> !key.path().startsWith("bootstrap.dcs"))
                 .filter(key -> key.kind() != Kind.SECTION)
-                .filter(key -> !STORES.contains(key.path().split("\\.")[0]))
-                .filter(key -> !ELSEWHERE.containsKey(key.path()));
+                .filter(key -> !DCS_SECTIONS.contains(key.path().split("\\.")[0]))
+                .filter(key -> !READ_ELSEWHERE.containsKey(key.path()));
     }
 
-    /** The parsed records without their source document, and the settings that override the cluster's. */
+    /**
+     * Parses the configuration and returns its settings as a list, so that two configurations can be compared with
+     * equals. The list includes the local {@code postgresql} overrides. It omits the raw document, which would differ
+     * even for a key that has no effect.
+     */
     private List<Object> read(Document document) throws ConfigException {
         LauncherConfig read = LauncherConfig.parse(document, catalog);
         return List.of(
@@ -114,17 +124,17 @@ class KeysTakeEffectTest {
                         read.postgres(),
                         read.tags(),
                         read.bootstrap(),
-                        read.store(),
-                        read.own(),
+                        read.dcs(),
+                        read.regent(),
                         read.log(),
                         Document.EMPTY));
     }
 
     private static Document with(Key key, Object value) {
-        return LEAST.with(List.of(key.path().split("\\.")), value, "test");
+        return MINIMAL.with(List.of(key.path().split("\\.")), value, "test");
     }
 
-    /** A value other than the default. */
+    /** Returns a valid value for the key that differs from its default. */
     private static Object sample(Key key) {
         if (SAMPLES.containsKey(key.path())) {
             return SAMPLES.get(key.path());
@@ -132,16 +142,16 @@ class KeysTakeEffectTest {
         return switch (key.kind()) {
             case TEXT ->
                 key.choices().stream()
-                        .filter(choice -> !choice.equals(key.fallback())
+                        .filter(choice -> !choice.equals(key.defaultValue())
                                 && !key.refusedValues().contains(choice))
                         .findFirst()
                         .orElse("else");
             case WHOLE ->
-                String.valueOf(Math.max(key.least(), 0)).equals(key.fallback())
-                        ? Math.max(key.least(), 0) + 1
-                        : Math.max(key.least(), 0);
+                String.valueOf(Math.max(key.min(), 0)).equals(key.defaultValue())
+                        ? Math.max(key.min(), 0) + 1
+                        : Math.max(key.min(), 0);
             case REAL -> 1.5;
-            case FLAG -> !Boolean.parseBoolean(key.fallback());
+            case FLAG -> !Boolean.parseBoolean(key.defaultValue());
             case LIST, TEXTS, OPTIONS -> List.of("else");
             case MAP, SECTION -> Map.of("some", "else");
             case ANY -> "else";
@@ -150,7 +160,7 @@ class KeysTakeEffectTest {
 
     @Test
     void aUsedKeyChangesARecord() throws Exception {
-        List<Object> least = read(LEAST);
+        List<Object> least = read(MINIMAL);
         List<String> idle = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.USED).toList()) {
             if (read(complete(key)).equals(least)) {
@@ -160,7 +170,7 @@ class KeysTakeEffectTest {
         assertThat(idle).as("keys said to be used that change nothing").isEmpty();
     }
 
-    /** Adds the other keys that this one needs to take effect. */
+    /** Returns a configuration with a sample value for the key, plus any other keys that it needs to take effect. */
     private static Document complete(Key key) {
         Document document = with(key, sample(key));
         if (key.path().equals("bootstrap.method")) {
@@ -172,7 +182,7 @@ class KeysTakeEffectTest {
             return document.with(
                     Map.of(section, Map.of("authentication", Map.of("username", "else", "password", "else"))), "test");
         }
-        if (OF_TLS.contains(key.path())) {
+        if (TLS_KEYS.contains(key.path())) {
             Map<String, Object> tls = Map.of("certfile", "/x/cert", "cafile", "/x/ca", "verify_client", "optional");
             return document.with(Map.of("restapi", tls), "test");
         }
@@ -183,11 +193,10 @@ class KeysTakeEffectTest {
 
     @Test
     void anUnusedKeyChangesNoRecord() throws Exception {
-        List<Object> least = read(LEAST);
+        List<Object> least = read(MINIMAL);
         List<String> busy = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.NONE).toList()) {
-            // A node with such a key refuses to create a cluster, so the key has an effect although it changes no
-            // record.
+            // Skip bootstrap.post_bootstrap and bootstrap.post_init, which the parser always reads.
             boolean hinders = key.path().startsWith("bootstrap.post_");
             if (!hinders && !read(with(key, sample(key))).equals(least)) {
                 busy.add(key.path());

@@ -8,19 +8,26 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.launcher.log.ProgramLog;
+import org.pgregent.launcher.process.Jvm;
 import org.slf4j.LoggerFactory;
 
-/** If log lines were lost, the exit code must show it. */
+/** Checks that the exit code is nonzero if log lines were lost. */
 class LostLogTest {
 
-    /** More than fits into a pipe that is not read. */
+    /**
+     * The length of a log message that is too long for a pipe's buffer, so that writing it blocks if nobody reads the
+     * pipe.
+     */
     private static final int LONG = 1_000_000;
 
-    /** Writes more log lines than are read, and then runs the program, which itself has no error. */
-    public static final class Talkative {
+    /**
+     * A test program that logs a very long message and then runs {@code regent --version}. That command succeeds, so a
+     * nonzero exit code can only mean that the message could not be written to stderr.
+     */
+    public static final class LogFlooder {
         public static void main(String[] arguments) {
             ProgramLog.start();
-            LoggerFactory.getLogger(Talkative.class).warn("x".repeat(LONG));
+            LoggerFactory.getLogger(LogFlooder.class).warn("x".repeat(LONG));
             Main.main(new String[] {"--version"});
         }
     }
@@ -31,7 +38,7 @@ class LostLogTest {
                         "-XX:TieredStopAtLevel=1",
                         "-cp",
                         Jvm.ownClassPath(),
-                        Talkative.class.getName())
+                        LogFlooder.class.getName())
                 .redirectError(standardError)
                 .start();
         try {

@@ -11,13 +11,14 @@ import org.pgregent.core.rules.RuleBook;
 class RulesCommandTest {
 
     @Test
-    void eachRuleIsPrintedBelowItsChapter() {
+    void eachRuleIsPrintedBelowItsGroup() {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         RulesCommand.print(new PrintStream(out, true, StandardCharsets.UTF_8));
 
         String text = out.toString(StandardCharsets.UTF_8);
-        assertThat(text).startsWith("1. A primary without the right to write is stopped\n   - the lease is over");
+        assertThat(text)
+                .startsWith("1. Fencing: stop a primary that may no longer accept writes\n   - the lease has expired");
         RuleBook.RULES.forEach(rule -> assertThat(text).contains("   - " + rule.sentence()));
-        assertThat(text).contains("the most advanced replica takes the leader key (not in pause)");
+        assertThat(text).contains("the standby with the most WAL acquires the leader key (not in pause)");
     }
 }

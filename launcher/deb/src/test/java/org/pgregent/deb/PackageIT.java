@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks the package with dpkg, and runs the program from it. */
+/** Inspects and installs the Debian package with dpkg, and runs the packaged program. */
 @Tag("long")
 @Timeout(600)
 class PackageIT {
@@ -27,12 +27,12 @@ class PackageIT {
 
     private static Path deb;
 
-    private record Said(int code, String text) {}
+    private record Result(int code, String text) {}
 
-    private static Said run(String... command) throws IOException, InterruptedException {
+    private static Result run(String... command) throws IOException, InterruptedException {
         Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
         String text = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        return new Said(process.waitFor(), text);
+        return new Result(process.waitFor(), text);
     }
 
     @BeforeAll
@@ -42,19 +42,19 @@ class PackageIT {
                     .findFirst()
                     .orElseThrow();
         }
-        assertThat(run("dpkg-deb", "-x", deb.toString(), root.toString())).isEqualTo(new Said(0, ""));
+        assertThat(run("dpkg-deb", "-x", deb.toString(), root.toString())).isEqualTo(new Result(0, ""));
     }
 
     @Test
-    void saysWhatItIsAndWhatItNeeds() throws Exception {
-        Said said = run("dpkg-deb", "-I", deb.toString());
+    void declaresItsNameAndDependencies() throws Exception {
+        Result said = run("dpkg-deb", "-I", deb.toString());
         assertThat(said.code()).isZero();
         assertThat(said.text())
                 .contains("Package: pgregent", "Architecture: all", "default-jre-headless", "postinst", "prerm");
     }
 
     @Test
-    void holdsAllThatBelongsToAService() throws Exception {
+    void containsTheJarManPageCompletionsAndUnit() throws Exception {
         for (String file : List.of(
                 "usr/share/pgregent/pgregent.jar",
                 "usr/share/man/man1/regent.1",
@@ -75,9 +75,9 @@ class PackageIT {
                         "ConditionPathExistsGlob=|/etc/pgregent/*.yaml");
     }
 
-    /** Installs the package into a folder that dpkg uses as its root. */
+    /** Installs the package into a temporary directory with {@code dpkg --root}. */
     @Test
-    void isInstalledReadyToStartFastAndRemovedWithoutATrace(@TempDir Path machine) throws Exception {
+    void installCreatesCdsArchivesAndPurgeRemovesThem(@TempDir Path machine) throws Exception {
         assumeTrue("root".equals(System.getProperty("user.name")), "only root installs packages");
         Path records = Files.createDirectories(machine.resolve("var/lib/dpkg"));
         Files.createDirectories(records.resolve("info"));
@@ -90,7 +90,7 @@ class PackageIT {
                 "--force-script-chrootless",
                 "--force-depends");
 
-        Said installed = run(with(dpkg, "--install", deb.toString()));
+        Result installed = run(with(dpkg, "--install", deb.toString()));
         assertThat(installed.code()).as(installed.text()).isZero();
         assertThat(Files.getPosixFilePermissions(machine.resolve("etc/pgregent")))
                 .isEqualTo(PosixFilePermissions.fromString("rwxr-x---"));
@@ -100,7 +100,7 @@ class PackageIT {
         assertThat(program).isDirectoryContaining("glob:**/pgregent.jar.[0-9]*.jsa");
         assertThat(program).isDirectoryContaining("glob:**/pgregent.jar.ctl-*.jsa");
 
-        Said removed = run(with(dpkg, "--purge", "pgregent"));
+        Result removed = run(with(dpkg, "--purge", "pgregent"));
         assertThat(removed.code()).as(removed.text()).isZero();
         assertThat(program).doesNotExist();
     }
@@ -109,13 +109,13 @@ class PackageIT {
         return Stream.concat(command.stream(), Stream.of(more)).toArray(String[]::new);
     }
 
-    /** As process 1 of a container the program has to wait for ended processes whose parent is gone. */
+    /** As PID 1 of a container, the program must reap orphaned processes and forward signals. */
     @Test
-    void asTheFirstProcessItWaitsForOrphansAndHandsSignalsOn(@TempDir Path folder) throws Exception {
+    void asPid1ItReapsOrphansAndForwardsSignals(@TempDir Path folder) throws Exception {
         String[] container = {"unshare", "--pid", "--fork", "--mount-proc"};
-        Said tried = run(with(List.of(container), "true"));
+        Result tried = run(with(List.of(container), "true"));
         assumeFalse(tried.text().contains("not permitted"), "this machine lets this user make no space of processes");
-        assertThat(tried).isEqualTo(new Said(0, ""));
+        assertThat(tried).isEqualTo(new Result(0, ""));
         Path java = Files.createDirectories(folder.resolve("bin")).resolve("java");
         Files.writeString(java, """
                 #!/bin/bash
@@ -133,17 +133,17 @@ class PackageIT {
                 exec sleep 120
                 """);
         Files.setPosixFilePermissions(java, PosixFilePermissions.fromString("rwx------"));
-        Said said = run(
+        Result said = run(
                 with(List.of(container), "env", "JAVA_HOME=" + folder, root.resolve("usr/bin/regent") + "", "--help"));
-        assertThat(said).isEqualTo(new Said(128 + 15, "zombies: 0\n"));
+        assertThat(said).isEqualTo(new Result(128 + 15, "zombies: 0\n"));
     }
 
     @Test
-    void theProgramStartsFromWhereItLies() throws Exception {
+    void runsFromTheUnpackedPackage() throws Exception {
         String regent = root.resolve("usr/bin/regent").toString();
         assertThat(run(regent, "--version").text()).startsWith("regent ");
         Path file = Files.writeString(root.resolve("node.yml"), "name: n1\n");
-        Said said = run(regent, "--validate-config", file.toString());
+        Result said = run(regent, "--validate-config", file.toString());
         assertThat(said.code()).isEqualTo(1);
         assertThat(said.text()).contains("scope is not defined");
     }

@@ -12,13 +12,14 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.AtomicFiles;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Refuses new sessions of all users but the agents' own, by lines in front of pg_hba.conf; physical replication goes on. The lines are
- * in the file only while the server reads it, because pg_basebackup and pg_rewind would carry them to other nodes.
+ * Rejects new sessions of all users except the agents' own by prepending rules to pg_hba.conf. Physical replication is
+ * not affected. The rules are in the file only while the server loads it, because pg_basebackup and pg_rewind would
+ * copy them to other nodes.
  */
 public final class ClientGate {
 
@@ -40,16 +41,18 @@ public final class ClientGate {
         this.passwords = passwords;
     }
 
-    /** Something after which the server has read pg_hba.conf. */
-    public interface Reading {
+    public interface ReloadAction {
         void run() throws PostgresException, InterruptedException;
     }
 
-    /** Also removes the lines that a killed agent left. */
-    public void around(boolean closed, Reading reading) throws PostgresException, InterruptedException {
+    /**
+     * Runs an action that starts or reloads PostgreSQL. If {@code closed}, adds rules that reject clients to
+     * pg_hba.conf for the duration of the action. First removes any such rules that a killed agent left behind.
+     */
+    public void around(boolean closed, ReloadAction action) throws PostgresException, InterruptedException {
         write(closed);
         try {
-            reading.run();
+            action.run();
         } finally {
             if (closed) {
                 write(false);
@@ -64,22 +67,25 @@ public final class ClientGate {
         }
         try {
             Path file = named.get().toRealPath();
-            // An encoding in which all bytes pass unchanged.
+            // ISO-8859-1 preserves all bytes, whatever the file's real encoding is.
             String rules = withoutGate(Files.readString(file, StandardCharsets.ISO_8859_1));
-            if (closed && !(Files.isWritable(file) && Files.isWritable(file.getParent()) && isUnderstood(rules))) {
+            if (closed && !(Files.isWritable(file) && Files.isWritable(file.getParent()) && canAnalyze(rules))) {
                 LOG.warn(
-                        "synchronous_mode_strict: {} is read-only, or has groups, patterns or includes; so only /primary keeps clients away until a standby has caught up",
+                        "synchronous_mode_strict: cannot block clients in {} (the file is read-only, or uses groups, patterns or includes). Until a standby has caught up, clients that bypass the /primary health check may read rows that a failover would lose",
                         file);
                 return;
             }
             String text = closed ? gate(rules, ownUsers()) + rules : rules;
             AtomicFiles.write(file, text.getBytes(StandardCharsets.ISO_8859_1), Files.getPosixFilePermissions(file));
         } catch (IOException e) {
-            throw new PostgresException("cannot change " + named.get() + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot change " + named.get() + ": " + DataDirectory.reason(e), e);
         }
     }
 
-    /** A former primary may be the only standby there is, and it needs pg_rewind or a new copy first. */
+    /**
+     * Returns the superuser and the replication and rewind users, which may connect while clients are rejected. A
+     * former primary needs these logins for pg_rewind or a reinit, and it may be the only available standby.
+     */
     private List<String> ownUsers() {
         PgConfig.Authentication users = passwords.users();
         return Stream.of(users.superuser(), users.replication(), users.rewind())
@@ -91,7 +97,7 @@ public final class ClientGate {
         return text.startsWith(BEGIN) && text.contains(END) ? text.substring(text.indexOf(END) + END.length()) : text;
     }
 
-    /** Each rule again, for these users only, so that they log in as always. Then all others are rejected. */
+    /** Returns pg_hba.conf lines that admit only {@code users}: the given rules limited to them, then rejects. */
     static String gate(String rules, List<String> users) {
         StringBuilder gate = new StringBuilder(BEGIN);
         for (String line : rules.replaceAll("\\\\\\r?\\n", "").lines().toList()) {
@@ -104,8 +110,8 @@ public final class ClientGate {
         return gate.append(END).toString();
     }
 
-    /** With groups, patterns and other files it is not known which rules are for the agents' users. */
-    static boolean isUnderstood(String rules) {
+    /** Whether each pg_hba.conf rule names its users directly, without groups, regular expressions or includes. */
+    static boolean canAnalyze(String rules) {
         return rules.replaceAll("\\\\\\r?\\n", "")
                 .lines()
                 .filter(line -> !line.isBlank() && !line.strip().startsWith("#"))

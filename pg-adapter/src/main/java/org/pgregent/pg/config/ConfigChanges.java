@@ -16,13 +16,13 @@ import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Tells what a changed configuration means to the running server. Safe for use by many threads. */
+/** Queries the running server about the effects of a configuration change. Thread-safe. */
 public final class ConfigChanges {
 
     private static final Logger LOG = LoggerFactory.getLogger(ConfigChanges.class);
-    private static final Duration PATIENCE = Duration.ofSeconds(2);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
 
-    /** What would hold after a reload: the files' last word, and where they are silent again, the default. */
+    /** Selects each parameter's value after a reload: its last entry in the files, or the default if it was removed. */
     private static final String SQL = """
             SELECT s.name, s.setting, coalesce(s.unit, ''), s.vartype, s.source,
                    coalesce(f.setting, CASE WHEN s.source = 'configuration file' THEN s.boot_val ELSE s.setting END, '')
@@ -34,8 +34,10 @@ public final class ConfigChanges {
             """;
 
     /**
-     * No rows unless a file has an error that makes the server ignore a reload. The valid lines come first, because pg_settings lacks
-     * the parameters of libraries that are not loaded, and hides those that this session has set. The values in use override them.
+     * Selects the last valid parameter values from the user's configuration files, but only if a file has an error that
+     * makes PostgreSQL ignore a reload. Returns the files' valid lines, then the running values from pg_settings; for
+     * each name, the last row wins. pg_settings alone would miss the parameters of unloaded libraries and those that
+     * this session overrides.
      */
     private static final String LAST_VALID = """
             WITH lines AS (SELECT *, name LIKE '%.%' OR lower(name) IN (SELECT lower(name) FROM pg_settings) AS known
@@ -49,44 +51,40 @@ public final class ConfigChanges {
             """;
 
     private final LocalSql sql;
-    private final AtomicReference<Map<String, PendingRestart>> told = new AtomicReference<>(Map.of());
+    private final AtomicReference<Map<String, PendingRestart>> loggedPending = new AtomicReference<>(Map.of());
 
     public ConfigChanges(LocalSql sql) {
         this.sql = sql;
     }
 
-    /** @param target what the files say */
     record Row(String name, String running, GucType type, String source, String target) {}
 
-    /**
-     * Logs what a reload is going to change. Whatever keeps it from knowing that is no reason not to reload.
-     *
-     * @param former what the generated file said before
-     */
-    public void tell(Map<String, String> former, Deadline deadline) throws InterruptedException {
+    /** Logs the parameters that a reload will change. {@code former} has the generated file's previous values. */
+    public void logChanges(Map<String, String> former, Deadline deadline) throws InterruptedException {
         try {
-            List<Row> rows = sql.run("looking at what a reload changes", deadline.atMost(PATIENCE), statement -> {
-                List<Row> found = new ArrayList<>();
-                try (ResultSet row = statement.executeQuery(SQL)) {
-                    while (row.next()) {
-                        found.add(row(row));
-                    }
-                }
-                return found;
-            });
+            List<Row> rows = sql.run(
+                    "querying the parameters that a reload changes", deadline.atMost(QUERY_TIMEOUT), statement -> {
+                        List<Row> found = new ArrayList<>();
+                        try (ResultSet row = statement.executeQuery(SQL)) {
+                            while (row.next()) {
+                                found.add(row(row));
+                            }
+                        }
+                        return found;
+                    });
             changed(rows, former).forEach(LOG::info);
         } catch (PostgresException e) {
-            LOG.info("PostgreSQL does not tell what its new configuration changes: {}", e.getMessage());
+            LOG.info("Could not determine which parameters the reload changes: {}", e.getMessage());
         }
     }
 
     /**
-     * The text of a file that can stand in for the user's files while these have a syntax error or an unknown parameter. Empty if they
-     * have none, or if the server cannot be asked.
+     * Returns a configuration file with the last valid parameter values, to be included instead of the user's files
+     * while those contain an error. Empty if the user's files are valid or the server cannot be queried.
      */
     Optional<String> lastValidFile(Deadline deadline) throws InterruptedException {
         try {
-            return sql.run("reading the parameters in use", deadline.atMost(PATIENCE), statement -> {
+            return sql.run("reading the parameters in use", deadline.atMost(QUERY_TIMEOUT), statement -> {
                 StringBuilder text = new StringBuilder();
                 try (ResultSet row = statement.executeQuery(LAST_VALID)) {
                     while (row.next()) {
@@ -96,35 +94,37 @@ public final class ConfigChanges {
                 return Optional.of(ConfFile.HEADER + text).filter(file -> !text.isEmpty());
             });
         } catch (PostgresException e) {
-            LOG.info("Could not read the parameters in use: {}", e.getMessage());
+            LOG.info(
+                    "Cannot query the last valid parameter values to replace the faulty configuration: {}",
+                    e.getMessage());
             return Optional.empty();
         }
     }
 
-    /** When the postmaster last read its files, as a new session tells. */
-    public String lastRead(Deadline deadline) throws PostgresException, InterruptedException {
+    /** Returns when the postmaster last loaded its configuration, as seen by a new session. */
+    public String lastReloadTime(Deadline deadline) throws PostgresException, InterruptedException {
         return sql.run(
-                "asking for the last reload",
+                "querying the time of the last reload",
                 deadline,
                 statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
     }
 
-    /** After a reload. */
-    public void requireNames(StandbyNames names, Deadline deadline) throws PostgresException, InterruptedException {
+    public void requireStandbyNames(StandbyNames names, Deadline deadline)
+            throws PostgresException, InterruptedException {
         String shown = sql.run(
-                "asking for synchronous_standby_names",
+                "querying synchronous_standby_names",
                 deadline,
                 statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
         if (!StandbyNames.parse(shown).equals(names)) {
-            throw new PostgresException("PostgreSQL keeps the names '" + shown
-                    + "' after a reload: look for errors in pg_file_settings, and on its command line");
+            throw new PostgresException("synchronous_standby_names is still '" + shown
+                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
         }
     }
 
-    /** Whether the server can read its pg_hba.conf; if not, that is logged, and it goes on with the rules it has. */
-    public boolean takesRules(Deadline deadline) throws InterruptedException {
+    /** Whether the server can parse pg_hba.conf. If it cannot, it keeps its current rules. */
+    public boolean isHbaValid(Deadline deadline) throws InterruptedException {
         try {
-            List<String> errors = sql.run("reading pg_hba.conf", deadline.atMost(PATIENCE), statement -> {
+            List<String> errors = sql.run("reading pg_hba.conf", deadline.atMost(QUERY_TIMEOUT), statement -> {
                 List<String> found = new ArrayList<>();
                 try (ResultSet row = statement.executeQuery(
                         "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL")) {
@@ -136,13 +136,13 @@ public final class ConfigChanges {
             });
             if (!errors.isEmpty()) {
                 LOG.warn(
-                        "PostgreSQL does not take its new pg_hba.conf and goes on with the rules it has; correct"
+                        "PostgreSQL rejected the new pg_hba.conf and keeps its previous rules; correct"
                                 + " postgresql.pg_hba: {}",
                         String.join("; ", errors));
             }
             return errors.isEmpty();
         } catch (PostgresException e) {
-            LOG.info("PostgreSQL does not tell whether it can read pg_hba.conf: {}", e.getMessage());
+            LOG.info("Could not check whether pg_hba.conf is valid: {}", e.getMessage());
             return false;
         }
     }
@@ -161,7 +161,8 @@ public final class ConfigChanges {
         before.putAll(former);
         List<String> lines = new ArrayList<>();
         for (Row row : rows) {
-            // What this very session has set for itself hides what the others have; and archive_command hides itself.
+            // pg_settings does not show the server-wide value if this session overrides it, or if archive_command
+            // appears as "(disabled)". In those cases, compare with the value that was in the configuration file.
             boolean hidden = List.of("client", "session", "user", "database", "database user", "interactive")
                             .contains(row.source())
                     || row.running().equals("(disabled)");
@@ -175,9 +176,9 @@ public final class ConfigChanges {
         return lines;
     }
 
-    /** Logs which parameters wait for a restart since the last look, whether the agent or a person changed them. */
-    public void tellPending(Map<String, PendingRestart> pending) {
-        Map<String, PendingRestart> before = told.getAndSet(pending);
+    /** Logs the parameters that newly require a restart, whether the agent or an operator changed them. */
+    public void logPendingRestart(Map<String, PendingRestart> pending) {
+        Map<String, PendingRestart> before = loggedPending.getAndSet(pending);
         pending.forEach((name, change) -> {
             if (!change.equals(before.get(name))) {
                 LOG.info("{} (restart might be required)", line(name, change.oldValue(), change.newValue()));
@@ -186,7 +187,7 @@ public final class ConfigChanges {
     }
 
     private static String line(String name, String running, String target) {
-        return "Changed " + name + " from '" + Confidential.shown(name, running) + "' to '"
-                + Confidential.shown(name, target) + "'";
+        return "Changed " + name + " from '" + SecretMasking.mask(name, running) + "' to '"
+                + SecretMasking.mask(name, target) + "'";
     }
 }

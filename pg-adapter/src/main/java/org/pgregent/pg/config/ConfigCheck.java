@@ -13,24 +13,21 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 
-/**
- * Lets the server itself read a configuration file, without starting, and tell which parameters it does not know or take: one
- * that came from another version or by a slip of the hand must not keep it from starting.
- */
+/** Validates a configuration with {@code postgres -C}, so that an unknown or invalid parameter cannot block startup. */
 public final class ConfigCheck {
 
-    private static final Pattern COMPLAINT =
+    private static final Pattern PARAMETER_ERROR =
             Pattern.compile("(?:LOG|WARNING|ERROR|FATAL): +(.*parameter \"([^\"]+)\".*)");
-    /** The server's message names the draft, which is gone when the message is read. */
-    private static final Pattern PLACE = Pattern.compile(" in file \"[^\"]*\" line \\d+");
+    /** Matches the file name and line in PostgreSQL's errors, which the agent omits because the file is temporary. */
+    private static final Pattern FILE_LOCATION = Pattern.compile(" in file \"[^\"]*\" line \\d+");
 
-    private static final Pattern FURTHER = Pattern.compile("(?:HINT|DETAIL): +(.*)");
+    private static final Pattern HINT_OR_DETAIL = Pattern.compile("(?:HINT|DETAIL): +(.*)");
     private static final Pattern RANGE =
             Pattern.compile("(\\S+)(?: (\\S+))? is outside the valid range for parameter \"[^\"]+\""
                     + " \\((\\S+)(?: \\S+)? \\.\\. (\\S+?)(?: \\S+)?\\)");
 
-    /** The file under test may send the complaints elsewhere, or say them in another language. */
-    private static final List<String> HEARD = List.of(
+    /** Options that force English messages on stderr, whatever logging the checked file configures. */
+    private static final List<String> LOG_OPTIONS = List.of(
             "--log_destination=stderr",
             "--logging_collector=off",
             "--log_min_messages=warning",
@@ -47,37 +44,38 @@ public final class ConfigCheck {
     }
 
     /**
-     * @param name of a parameter, in lower case; empty when something else is wrong
-     * @param reason in the server's words, which may hold the value
-     * @param nearest the nearest value it would take, if the one given is too low or too high
+     * @param name the parameter in lower case; empty if the error is not about a parameter
+     * @param reason the server's message, which may contain the value
+     * @param nearest the closest valid value, if the given value is out of range
      */
-    record Complaint(String name, String reason, Optional<Limit> nearest) {}
+    record ParameterError(String name, String reason, Optional<Limit> nearest) {}
 
     record Limit(String value, boolean isLeast) {}
 
-    /** Empty if the server takes the file. */
-    List<Complaint> complaints(Path file, Deadline deadline) throws PostgresException, InterruptedException {
+    List<ParameterError> findErrors(Path file, Deadline deadline) throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(
                 List.of(programs.find("postgres").toString(), "-D", dataDir.toString(), "--config-file=" + file));
-        command.addAll(HEARD);
+        command.addAll(LOG_OPTIONS);
         command.addAll(List.of("-C", "port"));
-        Commands.Result result = Commands.run(command, Commands.IN_ENGLISH, deadline);
+        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline);
         if (result.isSuccess()) {
             return List.of();
         }
-        List<Complaint> complaints = read(result.lines());
-        return complaints.isEmpty() ? List.of(new Complaint("", result.lastWords(), Optional.empty())) : complaints;
+        List<ParameterError> complaints = read(result.lines());
+        return complaints.isEmpty()
+                ? List.of(new ParameterError("", result.outputTail(), Optional.empty()))
+                : complaints;
     }
 
-    static List<Complaint> read(List<String> lines) {
-        List<Complaint> complaints = new ArrayList<>();
+    static List<ParameterError> read(List<String> lines) {
+        List<ParameterError> complaints = new ArrayList<>();
         for (int i = 0; i < lines.size(); i++) {
-            Matcher m = COMPLAINT.matcher(lines.get(i));
+            Matcher m = PARAMETER_ERROR.matcher(lines.get(i));
             if (m.find()) {
-                Matcher further = FURTHER.matcher(i + 1 < lines.size() ? lines.get(i + 1) : "");
-                String message = PLACE.matcher(m.group(1)).replaceAll("");
+                Matcher further = HINT_OR_DETAIL.matcher(i + 1 < lines.size() ? lines.get(i + 1) : "");
+                String message = FILE_LOCATION.matcher(m.group(1)).replaceAll("");
                 String reason = further.find() ? message + ": " + further.group(1) : message;
-                complaints.add(new Complaint(m.group(2).toLowerCase(Locale.ROOT), reason, nearest(m.group(1))));
+                complaints.add(new ParameterError(m.group(2).toLowerCase(Locale.ROOT), reason, nearest(m.group(1))));
             }
         }
         return complaints;

@@ -14,20 +14,15 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.PostgresSettings;
-import org.pgregent.pg.config.ConfigCheck.Complaint;
+import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
 
 /**
- * What a server is to be told by its files and its command line, of all that the cluster and this node say. Pure.
+ * The server's configuration files and command line, as computed from the cluster and local settings. Does no I/O.
  *
- * @param parameters for postgresql.conf
- * @param commandLine those of them that no file may change
- * @param recovery for a standby
- * @param customConf included in place of the user's own file
- * @param hba lines of pg_hba.conf; empty to leave that file alone
- * @param ident lines of pg_ident.conf; empty to leave that file alone
- * @param warnings a sentence for each value that is not taken as written
+ * @param commandLine the parameters that are also passed on the command line, so that no file can override them
+ * @param hba lines of pg_hba.conf; empty to leave that file alone (likewise {@code ident})
  */
 public record ConfigPlan(
         SortedMap<String, String> parameters,
@@ -38,17 +33,19 @@ public record ConfigPlan(
         List<String> ident,
         List<String> warnings) {
 
-    /** Anything else would be a syntax error, which keeps a server from starting. */
+    /** Matches valid parameter names. Any other name is a syntax error that prevents the server from starting. */
     private static final Pattern NAME = Pattern.compile("[a-z_][a-z0-9_$]*(\\.[a-z_][a-z0-9_$]*)*");
 
-    /** These directives can be given as parameters. */
+    /** The include directives of postgresql.conf, which users may specify like parameters. */
     private static final List<String> INCLUDES = List.of("include", "include_dir", "include_if_exists");
 
     private static final List<String> ROLES = List.of("_primary", "_replica");
 
     /**
-     * A standby votes only after it has replayed all its WAL. It shows that by a receive position, as soon as it has tried to stream.
-     * Without primary_conninfo it never tries, and a restore_command that is slow to fail looks like replay for ever.
+     * A dummy primary_conninfo for a standby without a leader. In quorum mode, a standby may vote in a leader election
+     * only after replaying all its WAL, and the agent recognizes that by the standby's first attempt to stream. Without
+     * primary_conninfo there is no such attempt, and a restore_command that fails slowly would look like endless
+     * replay.
      */
     private static final String NO_UPSTREAM = "host=/no-leader-to-follow";
 
@@ -66,11 +63,10 @@ public record ConfigPlan(
             }
         });
         if (settings.synchronous().isPresent() && role.upstream().isPresent()) {
-            // After a restart of the primary, commits wait until this standby reconnects. By default it tries every 5
-            // s.
+            // Make this standby reconnect sooner than the default 5 s: commits on a restarted primary wait for it.
             parameters.putIfAbsent("wal_retrieve_retry_interval", "500ms");
         }
-        removeUnspeakable(parameters, warnings::add);
+        removeMalformed(parameters, warnings::add);
         parameters.putAll(commandLine);
         parameters.putAll(Gucs.walKeep(settings.parameters(), major, warnings::add));
         absolute(parameters, config, "hba_file", "pg_hba.conf");
@@ -104,7 +100,7 @@ public record ConfigPlan(
         return role.standby() ? "_replica" : "_primary";
     }
 
-    /** Whether a change of role changes the files. */
+    /** Whether the settings have role-specific keys, so that a role change requires rewriting the files. */
     public static boolean dependsOnRole(PostgresSettings settings) {
         return settings.dynamic().keySet().stream()
                 .anyMatch(key -> ROLES.stream().anyMatch(key::endsWith));
@@ -114,21 +110,21 @@ public record ConfigPlan(
         String file = Optional.ofNullable(parameters.get(name))
                 .filter(given -> !given.isBlank())
                 .orElse(fallback);
-        parameters.put(name, config.folders().configDir().resolve(file).toString());
+        parameters.put(name, config.directories().configDir().resolve(file).toString());
     }
 
-    private static void removeUnspeakable(Map<String, String> parameters, Consumer<String> warn) {
+    private static void removeMalformed(Map<String, String> parameters, Consumer<String> warn) {
         parameters.entrySet().removeIf(entry -> {
             boolean wrong =
                     !NAME.matcher(entry.getKey()).matches() || entry.getValue().indexOf('\0') >= 0;
             if (wrong) {
-                warn.accept(removing(entry.getKey(), entry.getValue(), "no parameter can be like this"));
+                warn.accept(removing(entry.getKey(), entry.getValue(), "invalid name, or a zero byte in the value"));
             }
             return wrong;
         });
     }
 
-    /** A role's own rules take the place of all others. */
+    /** Selects the pg_hba or pg_ident lines: role-specific ones first, else the local ones, else the cluster's. */
     private static List<String> rules(
             PostgresSettings settings,
             String key,
@@ -144,33 +140,34 @@ public record ConfigPlan(
         boolean onlyOthers = ROLES.stream()
                 .anyMatch(other -> !lines(settings.dynamic().get(key + other)).isEmpty());
         if (ofAll.isEmpty() && onlyOthers) {
-            warn.accept("postgresql." + key + suffix(role) + " is not there, and no postgresql." + key + " either: "
-                    + key + ".conf keeps the rules it has, which may be those of another role; add one of them");
+            warn.accept("postgresql." + key + suffix(role) + " is not set, and postgresql." + key
+                    + " is not set either: " + key
+                    + ".conf keeps its current rules, which may be those of another role; set one of the two");
         }
         return ofAll;
     }
 
     /**
-     * Why the PostgreSQL of another node may need a password in clear; empty if it does not. Only {@code pg_hba} of the cluster's
-     * configuration tells, and only if this node uses it too. This node's own rules do not: if a person replaces the method
-     * "password" on n2 first and on n1 later, n2 still has to replicate from n1.
+     * Returns why another node's pg_hba.conf may require a cleartext password; empty if it certainly does not. Its
+     * rules are known only if they come from the dynamic configuration alone. This node's local rules prove nothing: if
+     * an operator drops the method "password" on n2 before n1, n2 must still send n1 a cleartext password.
      */
     static Optional<String> clearTextElsewhere(PostgresSettings settings, PgConfig config) {
-        // Rules by role may stand in this node's own file.
+        // Role-specific rules may come from this node's local configuration, so they reveal nothing about other nodes.
         boolean byRole = ROLES.stream()
                 .anyMatch(role -> settings.dynamic().containsKey("pg_hba" + role)
                         || texts(settings.dynamic().get("parameters" + role)).containsKey("hba_file"));
         boolean otherFile = settings.parameters().containsKey("hba_file")
                 || config.parameters().containsKey("hba_file");
         if (settings.hba().isEmpty() || !config.pgHba().isEmpty() || byRole || otherFile) {
-            return Optional.of("this node does not know the rules of the others: they do not come from"
+            return Optional.of("the pg_hba.conf of other nodes is unknown, as the rules do not come from"
                     + " postgresql.pg_hba in the cluster's configuration alone");
         }
-        return ClearText.neededBy(
+        return CleartextAuth.neededBy(
                 String.join("\n", settings.hba()), "postgresql.pg_hba in the cluster's configuration");
     }
 
-    /** The block for a standby. Targets are blanked: one left by a restore would end the standby's life in the middle. */
+    /** Returns a standby's recovery parameters. Clears recovery targets: one left by a restore would stop replay. */
     private static Map<String, String> recovery(
             PostgresSettings settings, PgConfig config, RunAs role, int major, Consumer<String> warn) {
         Map<String, String> lines = new LinkedHashMap<>();
@@ -180,22 +177,24 @@ public record ConfigPlan(
                     "primary_conninfo",
                     ConnInfo.of(
                             upstream,
-                            clearTextElsewhere(settings, config).isPresent() ? user : ClearText.refusedBy(user),
+                            clearTextElsewhere(settings, config).isPresent()
+                                    ? user
+                                    : CleartextAuth.refuseCleartext(user),
                             config.name().value(),
-                            Optional.of(config.folders().pgpass().toString()),
+                            Optional.of(config.directories().pgpass().toString()),
                             major));
             if (FlagKey.USE_SLOTS.in(settings.dynamic())) {
                 lines.put("primary_slot_name", config.name().slotName());
             }
         });
-        // As a whole: this node's own section, or else the cluster's.
+        // A local recovery_conf section replaces the cluster's section entirely; they are not merged.
         SortedMap<String, String> own = texts(
                 config.recoveryConf().isEmpty() ? settings.dynamic().get("recovery_conf") : config.recoveryConf());
         own.keySet()
                 .removeIf(name -> name.startsWith("recovery_target")
                         || List.of("primary_conninfo", "primary_slot_name", "standby_mode")
                                 .contains(name));
-        removeUnspeakable(own, warn);
+        removeMalformed(own, warn);
         lines.putAll(own);
         if (own.containsKey("restore_command") && settings.votes(config.name())) {
             lines.putIfAbsent("primary_conninfo", NO_UPSTREAM);
@@ -230,18 +229,18 @@ public record ConfigPlan(
         return new ConfigPlan(others, controlled, recovery, customConf, hba, ident, warnings);
     }
 
-    /** With this file in place of all the user's files. */
+    /** Returns a copy in which postgresql.conf includes only the given file, and none of the user's files. */
     ConfigPlan including(String file) {
         SortedMap<String, String> own = new TreeMap<>(parameters);
         own.keySet().removeAll(INCLUDES);
         return new ConfigPlan(own, commandLine, recovery, Optional.of(file), hba, ident, warnings);
     }
 
-    /** PostgreSQL would ignore every reload, and would not start, if an included file or directory is missing. */
+    /** Drops includes of missing files or directories, with which PostgreSQL would ignore reloads and fail to start. */
     ConfigPlan withoutMissingIncludes(Predicate<String> isReadable) {
-        return mended(Stream.of("include", "include_dir")
+        return corrected(Stream.of("include", "include_dir")
                 .filter(name -> parameters.containsKey(name) && !isReadable.test(parameters.get(name)))
-                .map(name -> new Complaint(
+                .map(name -> new ParameterError(
                         name,
                         "it does not exist or cannot be read; correct that, and reload the agent",
                         Optional.empty()))
@@ -249,32 +248,32 @@ public record ConfigPlan(
     }
 
     ConfigPlan withoutCustomConf(String why) {
-        List<String> told = new ArrayList<>(warnings);
-        told.add(why);
-        return new ConfigPlan(parameters, commandLine, recovery, Optional.empty(), hba, ident, told);
+        List<String> messages = new ArrayList<>(warnings);
+        messages.add(why);
+        return new ConfigPlan(parameters, commandLine, recovery, Optional.empty(), hba, ident, messages);
     }
 
-    /** Without what the server refuses. The same plan if there is nothing in it that could be mended. */
-    ConfigPlan mended(List<Complaint> complaints) {
+    /** Returns a copy in which the parameters that PostgreSQL rejected are corrected or removed, where possible. */
+    ConfigPlan corrected(List<ParameterError> complaints) {
         SortedMap<String, String> kept = new TreeMap<>(parameters);
         SortedMap<String, String> controlled = new TreeMap<>(commandLine);
         Map<String, String> ofStandby = new LinkedHashMap<>(recovery);
-        List<String> told = new ArrayList<>(warnings);
-        for (Complaint complaint : complaints) {
+        List<String> messages = new ArrayList<>(warnings);
+        for (ParameterError complaint : complaints) {
             String name = complaint.name();
             Optional<String> fallback = Gucs.fallback(name);
             if (fallback.isPresent() && !fallback.get().equals(kept.get(name))) {
-                told.add(Gucs.defaulting(name, String.valueOf(kept.get(name)), fallback.get()));
+                messages.add(Gucs.defaulting(name, String.valueOf(kept.get(name)), fallback.get()));
                 kept.put(name, fallback.get());
                 controlled.put(name, fallback.get());
             } else if (fallback.isEmpty() && !controlled.containsKey(name)) {
-                mend(ofStandby.containsKey(name) ? ofStandby : kept, complaint, told);
+                correct(ofStandby.containsKey(name) ? ofStandby : kept, complaint, messages);
             }
         }
-        return new ConfigPlan(kept, controlled, ofStandby, customConf, hba, ident, told);
+        return new ConfigPlan(kept, controlled, ofStandby, customConf, hba, ident, messages);
     }
 
-    private static void mend(Map<String, String> values, Complaint complaint, List<String> told) {
+    private static void correct(Map<String, String> values, ParameterError complaint, List<String> messages) {
         String name = complaint.name();
         String value = values.get(name);
         if (value == null) {
@@ -282,19 +281,19 @@ public record ConfigPlan(
         }
         if (complaint.nearest().isPresent()) {
             ConfigCheck.Limit limit = complaint.nearest().get();
-            told.add("Value=" + Confidential.shown(name, value) + " of parameter=" + name
+            messages.add("Value=" + SecretMasking.mask(name, value) + " of parameter=" + name
                     + (limit.isLeast() ? " is too low, increasing to " : " is too high, decreasing to ")
                     + limit.value());
             values.put(name, limit.value());
         } else {
-            told.add(removing(name, value, complaint.reason()));
+            messages.add(removing(name, value, complaint.reason()));
             values.remove(name);
         }
     }
 
     private static String removing(String name, String value, String reason) {
-        String shown = Confidential.shown(name, value);
-        // The server's reason repeats the value.
+        String shown = SecretMasking.mask(name, value);
+        // The server's message repeats the value, so omit it if the value is secret.
         String why = shown.equals(value) ? " (" + reason + ")" : "";
         return "Removing unexpected parameter=" + name.replaceAll("\\p{Cntrl}", " ") + " value=" + shown
                 + " from the config" + why;

@@ -1,18 +1,26 @@
 package org.pgregent.pg.config;
 
+import java.net.URI;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.process.PgVersions;
 
-/** libpq's connection strings of keywords and values. None made here holds a password. */
-public final class ConnInfo {
+/** The parameters of a libpq connection. Connection strings built here never include the user's password. */
+public record ConnInfo(String host, int port, String user, Optional<String> password, String database) {
 
     static final String KEY_PASSWORD = "sslpassword";
 
@@ -32,23 +40,30 @@ public final class ConnInfo {
             "sslnegotiation",
             PgVersions.SSLNEGOTIATION);
 
-    /** If the other machine vanishes, its connection breaks after a minute. Linux by itself would need two hours. */
+    /** TCP keepalives that detect a dead peer after a minute. The Linux default takes two hours. */
     private static final Map<String, String> KEEPALIVES =
             new TreeMap<>(Map.of("keepalives_idle", "30", "keepalives_interval", "10", "keepalives_count", "3"));
 
     /**
-     * Both ends give up a replication connection after 10 s without a TCP acknowledgement. Otherwise it would go on only at TCP's next
-     * retransmission, long after the network is back, and the old WAL sender would keep the slot until then.
+     * TCP settings that make both ends close a replication connection after 10 s without an acknowledgement. Without
+     * them, replication would resume only at the next TCP retransmission, long after a network outage ends, and the old
+     * WAL sender would hold the slot until then.
      */
     private static final Map<String, String> REPLICATION_TIMEOUTS = new TreeMap<>(
             Map.of("tcp_keepalives_idle", "5", "tcp_keepalives_interval", "2", "tcp_user_timeout", "10000"));
 
-    private ConnInfo() {}
+    /** The default socket directories of Debian and of upstream PostgreSQL. */
+    private static final List<String> SOCKET_DIRECTORIES = List.of("/var/run/postgresql", "/tmp");
+
+    /** A keyword and its quoted or plain value. In both, a backslash escapes the next character. */
+    private static final Pattern PARAMETER =
+            Pattern.compile("(?s)\\G([^=]*)=\\s*(?:'((?:[^'\\\\]|\\\\.?)*+)'?|((?:[^\\s\\\\]|\\\\.?)*+))");
+
+    private static final Pattern HOST_AND_PORT = Pattern.compile("(\\[[^]]*]|[^:]*)(?::(\\d*))?");
 
     /**
-     * Adds the timeouts of a replication connection. The WAL sender gets them as options, so that clients are not affected.
-     *
-     * @param configured the names of the user's server parameters; a timeout that is among them is left alone on both ends
+     * Adds TCP timeouts to a primary_conninfo, except those that the user has {@code configured} as server parameters.
+     * The primary's side is set through the "options" keyword, so only the WAL sender is affected, not its clients.
      */
     static String withTimeouts(String conninfo, Set<String> configured) {
         Map<String, String> keys = parse(conninfo);
@@ -62,10 +77,8 @@ public final class ConnInfo {
     }
 
     /**
-     * How a program of that major version reaches the upstream.
-     *
-     * @param passfile has the password. Without it, this is for a program's arguments, which everybody on the machine can read:
-     *     {@link PgPass#environment} has what is missing.
+     * Returns the connection string to the upstream node. Omit {@code passfile} if the string goes on a command line,
+     * which all local users can read; the program then gets the secrets from {@link PgPass#environment}.
      */
     public static String of(
             Upstream upstream, Credentials user, String applicationName, Optional<String> passfile, int major) {
@@ -86,7 +99,7 @@ public final class ConnInfo {
         return render(keys);
     }
 
-    /** For commands of the users: where to connect and as whom, in Patroni's order; the password comes from PGPASSFILE. */
+    /** Returns the connection string for user scripts, in Patroni's key order. PGPASSFILE supplies the password. */
     public static String forScripts(String database, Credentials user, String host, int port) {
         Map<String, String> keys = new LinkedHashMap<>();
         keys.put("dbname", database);
@@ -94,7 +107,7 @@ public final class ConnInfo {
         keys.put("host", host);
         keys.put("port", Integer.toString(port));
         user.options().forEach((key, value) -> {
-            // The command may bring an older libpq, which refuses keys that it does not know.
+            // Omit sslpassword, a secret, and require_auth, which the script's libpq may be too old to accept.
             if (!key.equals(KEY_PASSWORD) && !key.equals("require_auth")) {
                 keys.put(key, value);
             }
@@ -124,40 +137,113 @@ public final class ConnInfo {
         return plain ? value : "'" + value.replace("\\", "\\\\").replace("'", "\\'") + "'";
     }
 
-    /** The keys and values of such a string. What cannot be read ends the reading: a hand-written one may be anything. */
+    /** Parses a connection string. A user may have written it, so malformed input ends parsing without an error. */
     static Map<String, String> parse(String text) {
         Map<String, String> keys = new LinkedHashMap<>();
-        int at = 0;
-        while (at < text.length()) {
-            int equals = text.indexOf('=', at);
-            if (equals < 0) {
-                break;
-            }
-            String key = text.substring(at, equals).trim();
-            int start = equals + 1;
-            while (start < text.length() && Character.isWhitespace(text.charAt(start))) {
-                start++;
-            }
-            StringBuilder value = new StringBuilder();
-            at = readValue(text, start, value);
-            keys.put(key, value.toString());
+        Matcher word = PARAMETER.matcher(text);
+        while (word.find()) {
+            String value = word.group(2) == null ? word.group(3) : word.group(2);
+            keys.put(word.group(1).trim(), value.replaceAll("(?s)\\\\(.)", "$1"));
         }
         return keys;
     }
 
-    private static int readValue(String text, int start, StringBuilder value) {
-        boolean quoted = start < text.length() && text.charAt(start) == '\'';
-        int at = quoted ? start + 1 : start;
-        for (; at < text.length(); at++) {
-            char c = text.charAt(at);
-            if (quoted && c == '\'' || !quoted && Character.isWhitespace(c)) {
-                return at + 1;
+    /**
+     * Parses a URL or a string like {@code host=a port=b}, with libpq's PG* variables as defaults.
+     *
+     * @throws IllegalArgumentException if the text is malformed; the caller prefixes the message with the option's name
+     */
+    public static ConnInfo resolve(String text, Map<String, String> environment) {
+        Map<String, String> parameters = new LinkedHashMap<>();
+        putPresent(parameters, "host", environment.get("PGHOST"));
+        putPresent(parameters, "port", environment.get("PGPORT"));
+        putPresent(parameters, "user", environment.get("PGUSER"));
+        putPresent(parameters, "password", environment.get("PGPASSWORD"));
+        putPresent(parameters, "dbname", environment.get("PGDATABASE"));
+        if (text.startsWith("postgres://") || text.startsWith("postgresql://")) {
+            fromUrl(text, parameters);
+        } else {
+            parameters.putAll(parse(text));
+            if (!PARAMETER.matcher(text).replaceAll("").isBlank()
+                    || !parameters.keySet().stream().allMatch(key -> key.matches("\\w+"))) {
+                throw new IllegalArgumentException(
+                        "must be a URL or a connection string like 'host=a port=5432 user=b'");
             }
-            if (c == '\\' && at + 1 < text.length()) {
-                at++;
-            }
-            value.append(text.charAt(at));
         }
-        return at;
+        try {
+            int port = Integer.parseInt(parameters.getOrDefault("port", "5432"));
+            return new ConnInfo(
+                    parameters.containsKey("host") ? parameters.get("host") : defaultHost(port),
+                    port,
+                    parameters.getOrDefault("user", System.getProperty("user.name", "postgres")),
+                    Optional.ofNullable(parameters.get("password")),
+                    parameters.getOrDefault("dbname", "postgres"));
+        } catch (NumberFormatException e) {
+            throw new IllegalArgumentException(
+                    "has the invalid port '" + parameters.get("port") + "': specify a number");
+        }
+    }
+
+    private static String defaultHost(int port) {
+        return SOCKET_DIRECTORIES.stream()
+                .filter(directory -> Files.exists(socket(directory, port)))
+                .findFirst()
+                .orElse("localhost");
+    }
+
+    private static Path socket(String directory, int port) {
+        return Path.of(directory, ".s.PGSQL." + port);
+    }
+
+    public Optional<Path> socket() {
+        return host.startsWith("/") ? Optional.of(socket(host, port)) : Optional.empty();
+    }
+
+    private static void fromUrl(String text, Map<String, String> parameters) {
+        try {
+            URI url = URI.create(text);
+            // java.net.URI supports neither an empty host nor a socket directory (%2Frun), so parse them here.
+            String authority = Optional.ofNullable(url.getRawAuthority()).orElse("");
+            int at = authority.lastIndexOf('@');
+            Matcher place = HOST_AND_PORT.matcher(authority.substring(at + 1));
+            if (!place.matches()) {
+                throw new IllegalArgumentException("host and port");
+            }
+            putPresent(parameters, "host", decoded(place.group(1)));
+            putPresent(parameters, "port", place.group(2));
+            String path = url.getPath();
+            putPresent(parameters, "dbname", path == null || path.length() < 2 ? null : path.substring(1));
+            if (at >= 0) {
+                String[] login = authority.substring(0, at).split(":", 2);
+                putPresent(parameters, "user", decoded(login[0]));
+                putPresent(parameters, "password", login.length < 2 ? null : decoded(login[1]));
+            }
+            for (String word : Optional.ofNullable(url.getRawQuery()).orElse("").split("&")) {
+                int is = word.indexOf('=');
+                putPresent(parameters, decoded(word.substring(0, Math.max(0, is))), decoded(word.substring(is + 1)));
+            }
+        } catch (IllegalArgumentException e) {
+            // Omit the cause, because its message repeats the URL, which may contain a password.
+            throw new IllegalArgumentException("is not a valid URL: use the form postgres://user@host:port/database");
+        }
+    }
+
+    private static String decoded(String text) {
+        return URLDecoder.decode(text.replace("+", "%2B"), StandardCharsets.UTF_8);
+    }
+
+    private static void putPresent(Map<String, String> parameters, String name, @Nullable String value) {
+        if (value != null && !value.isEmpty()) {
+            parameters.put(name, value);
+        }
+    }
+
+    public ConnInfo with(String newPassword) {
+        return new ConnInfo(host, port, user, Optional.of(newPassword), database);
+    }
+
+    @Override
+    public String toString() {
+        return user + " at " + host + ":" + port + "/" + database;
     }
 }

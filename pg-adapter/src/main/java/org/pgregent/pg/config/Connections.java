@@ -18,7 +18,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.config.PgConfig.Network;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
@@ -26,19 +26,18 @@ import org.pgregent.pg.process.ServerProcesses;
 import org.pgregent.pg.process.UnixSocketFactory;
 import org.postgresql.Driver;
 
-/** Opens connections of which every step has a limit: a stopped server accepts connections too, and says nothing. */
+/** Opens JDBC connections with a timeout on every step: a frozen server accepts connections but never responds. */
 public final class Connections {
 
-    /** The usual limit: PostgreSQL makes a process for each connection, which takes seconds on a busy machine. */
+    /** The connect timeout. It is long because forking a backend can take seconds on a busy machine. */
     private static final int CONNECT_SECONDS = 10;
 
-    private static final String QUIET =
+    private static final String SESSION_OPTIONS =
             "-c search_path=pg_catalog -c pg_stat_statements.track=none -c synchronous_commit=local"
-                    // A standby cannot run serializable transactions, and JIT compilation takes longer than any of
-                    // these queries.
+                    // A standby cannot run serializable transactions, and JIT only slows these queries.
                     + " -c default_transaction_isolation=read\\ committed -c jit=off -c statement_timeout=";
 
-    /** libpq's names of connection keys, by pgjdbc's. Those it has no word for are not there. */
+    /** Maps libpq connection keywords to pgjdbc properties. Keywords that pgjdbc does not support are omitted. */
     private static final Map<String, String> KEYS = Map.of(
             "sslmode", "sslmode",
             "sslcert", "sslcert",
@@ -51,8 +50,7 @@ public final class Connections {
             "require_auth", "requireAuth",
             "sslnegotiation", "sslNegotiation");
 
-    /** Where a server is told to listen, on its command line. */
-    private static final Pattern TOLD = Pattern.compile("--(listen_addresses|port)=(\\S+)");
+    private static final Pattern LISTEN_OPTION = Pattern.compile("--(listen_addresses|port)=(\\S+)");
 
     private volatile PgConfig config;
     private volatile Optional<Path> onlySocket = Optional.empty();
@@ -64,7 +62,7 @@ public final class Connections {
         this.passwords = passwords;
     }
 
-    /** The next ones are opened by this. Returns whether that is another way in. */
+    /** Sets the configuration for new connections. Returns whether the database or the network settings changed. */
     public boolean reconfigure(PgConfig changed) {
         PgConfig before = config;
         config = changed;
@@ -72,37 +70,36 @@ public final class Connections {
                 || !changed.network().equals(before.network());
     }
 
-    /** @param socket where this node's own server is reached until further notice, and in no other way; empty for the usual way */
-    public void goOnlyThrough(Optional<Path> socket) {
+    /** Makes all further local connections use this Unix socket. An empty value lifts the restriction. */
+    public void restrictToSocket(Optional<Path> socket) {
         onlySocket = socket;
     }
 
-    /** Where this node's own server is asked. */
     public HostPort here() {
         return network().local();
     }
 
-    /** Whether it listens where it is to, which after a change it does not before its next start. */
-    public boolean isWhereWanted() {
+    /** Whether the server listens on the configured address. After postgresql.listen changes, that needs a restart. */
+    public boolean listensAsConfigured() {
         return network().equals(config.network());
     }
 
-    /** Of the running server, by its command line: a file about it might have come with a copy of another node's data. */
+    /** Returns the address on the postmaster's command line. Configuration files may be copies from another node. */
     private Network network() {
         Network wanted = config.network();
         OptionalLong pid = ServerProcesses.pidInFile(config.dataDir());
-        if (pid.isEmpty() || !ProcFs.worksIn(pid.getAsLong(), config.dataDir())) {
+        if (pid.isEmpty() || !ProcFs.hasWorkingDirectory(pid.getAsLong(), config.dataDir())) {
             return wanted;
         }
-        Map<String, String> told = new HashMap<>();
-        Matcher options = TOLD.matcher(ProcFs.title(pid.getAsLong()));
+        Map<String, String> actual = new HashMap<>();
+        Matcher options = LISTEN_OPTION.matcher(ProcFs.title(pid.getAsLong()));
         while (options.find()) {
-            told.put(options.group(1), options.group(2));
+            actual.put(options.group(1), options.group(2));
         }
-        String port = told.getOrDefault("port", "");
-        return told.containsKey("listen_addresses") && port.matches("[1-9]\\d{0,4}")
+        String port = actual.getOrDefault("port", "");
+        return actual.containsKey("listen_addresses") && port.matches("[1-9]\\d{0,4}")
                 ? new Network(
-                        List.of(told.get("listen_addresses").split(",")),
+                        List.of(actual.get("listen_addresses").split(",")),
                         Integer.parseInt(port),
                         wanted.connect(),
                         wanted.socket(),
@@ -110,39 +107,35 @@ public final class Connections {
                 : wanted;
     }
 
-    /** As whom they are opened now. */
     public PgConfig.Authentication users() {
         return passwords.users();
     }
 
-    /** To this node's own server, as superuser. */
     public Connection local(String applicationName, Deadline deadline) throws SQLException {
         return local(applicationName, deadline, deadline);
     }
 
-    /** The same with separate limits for the login and for statements. */
     Connection local(String applicationName, Deadline login, Deadline deadline) throws SQLException {
         Properties properties = properties(here(users().superuser()), applicationName, login);
-        properties.setProperty("options", QUIET + deadline.leftMillis());
+        properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
         return openLocal(config.network().socket(), properties);
     }
 
-    /** To this node's own server, for the commands of the replication protocol. */
     public Connection localReplication(Deadline deadline) throws SQLException {
         return openLocal(
                 config.network().replicationSocket(), replicationProperties(here(users().replication()), deadline));
     }
 
     /**
-     * Refuses to send the password in clear if no rule needs that. The server may not have loaded the present pg_hba.conf yet, so
-     * the copy of the one it loaded last counts too: otherwise the agent could lock itself out.
+     * Returns the user's credentials for the local server, set to refuse cleartext authentication unless pg_hba.conf
+     * needs it. pg_hba.conf.backup is checked too, because the server may still be using those older rules.
      */
     private Credentials here(Credentials user) {
-        PgConfig.Folders folders = config.folders();
-        Path taken = folders.dataDir().resolve("pg_hba.conf.backup");
-        boolean needed = ClearText.neededHere(folders).isPresent()
-                || Files.exists(taken) && ClearText.neededBy(taken).isPresent();
-        return needed ? user : ClearText.refusedBy(user);
+        PgConfig.Directories directories = config.directories();
+        Path taken = directories.dataDir().resolve("pg_hba.conf.backup");
+        boolean needed = CleartextAuth.neededLocally(directories).isPresent()
+                || Files.exists(taken) && CleartextAuth.neededBy(taken).isPresent();
+        return needed ? user : CleartextAuth.refuseCleartext(user);
     }
 
     private Connection openLocal(boolean bySocket, Properties properties) throws SQLException {
@@ -157,30 +150,30 @@ public final class Connections {
                 properties.remove("sslNegotiation");
             }
         } catch (IOException e) {
-            throw new SQLException("cannot read where the server's socket is: " + DataFolder.reason(e), "08001", e);
+            throw new SQLException(
+                    "cannot determine the path of PostgreSQL's Unix socket: " + DataDirectory.reason(e), "08001", e);
         }
         return open(here(), config.database(), properties);
     }
 
-    /** To another node, for SQL. */
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {
         Properties properties = properties(user, config.name().value(), deadline);
-        properties.setProperty("options", QUIET + deadline.leftMillis());
+        properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
         return open(new HostPort(node.host(), node.port()), node.database(), properties);
     }
 
-    /** For the commands of the replication protocol, as the replication user; pg_hba.conf admits it where standbys are let in. */
+    /** Opens a replication connection as the replication user, which pg_hba.conf admits wherever it admits standbys. */
     public Connection replication(HostPort node, Deadline deadline) throws SQLException {
         return open(
                 node,
                 config.database(),
-                replicationProperties(passwords.usersElsewhere().replication(), deadline));
+                replicationProperties(passwords.remoteUsers().replication(), deadline));
     }
 
     private Properties replicationProperties(Credentials user, Deadline deadline) {
         Properties properties = properties(user, config.name().value(), deadline);
         properties.setProperty("replication", "true");
-        // By this setting a primary is told from a server in recovery, and a person may have changed its default.
+        // Callers detect recovery by transaction_read_only, so override a default that an operator may have changed.
         properties.setProperty("options", "-c default_transaction_read_only=off");
         properties.setProperty("preferQueryMode", "simple");
         return properties;
@@ -198,7 +191,7 @@ public final class Connections {
         properties.setProperty("user", user.username());
         user.password().ifPresent(password -> properties.setProperty("password", password));
         user.options().forEach((key, value) -> {
-            // Empty is libpq's default; pgjdbc refuses an empty requireAuth.
+            // In libpq an empty value means the default, but pgjdbc rejects an empty requireAuth.
             if (KEYS.containsKey(key) && !value.isEmpty()) {
                 properties.setProperty(KEYS.get(key), value);
             }
@@ -207,12 +200,11 @@ public final class Connections {
         properties.setProperty("connectTimeout", Integer.toString(seconds));
         properties.setProperty("socketTimeout", Integer.toString(seconds));
         properties.setProperty("cancelSignalTimeout", "1");
-        // Spares a round trip; nothing older is served.
+        // Telling pgjdbc the oldest supported server version saves a round trip when it connects.
         properties.setProperty("assumeMinServerVersion", Integer.toString(PgVersions.OLDEST));
         return properties;
     }
 
-    /** The limit for what is asked of the connection from now on. */
     public static void limit(Connection connection, Deadline deadline) throws SQLException {
         connection.setNetworkTimeout(Runnable::run, deadline.leftMillis());
     }

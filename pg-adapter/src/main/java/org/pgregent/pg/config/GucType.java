@@ -7,18 +7,12 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
 
-/**
- * What kind of values a parameter has, so that 128MB, 131072kB and 16384 pages are one.
- *
- * @param vartype bool, integer, real, enum or string, in pg_settings' words
- * @param unit of a number without one, such as {@code 8kB}; empty if it has none
- */
+/** A parameter's type and unit as in pg_settings, used to compare values such as 128MB, 131072kB and 16384 pages. */
 public record GucType(String vartype, String unit) {
 
-    /** The greatest first; a size never fits where a time is wanted. */
+    /** Size and time units, each in descending order. One list suffices, because a size never converts to a time. */
     private static final List<String> UNITS = List.of("TB", "GB", "MB", "kB", "B", "d", "h", "min", "s", "ms", "us");
 
-    /** Whether PostgreSQL takes both for the same value. */
     public boolean isSame(String one, String other) {
         return plain(one).equals(plain(other));
     }
@@ -32,13 +26,12 @@ public record GucType(String vartype, String unit) {
                 Conversions.decimal(value, unit)
                         .map(number -> number.stripTrailingZeros().toPlainString())
                         .orElse(value);
-            // Those that were booleans once still take their words.
+            // Enum parameters that used to be booleans still accept the boolean spellings.
             case "enum" -> Conversions.bool(value).map(GucType::word).orElse(value.toLowerCase(Locale.ROOT));
             default -> value;
         };
     }
 
-    /** The value as {@code SHOW} has it. */
     public String human(String value) {
         if (vartype.equals("bool")) {
             return bool(value).orElse(value);
@@ -67,7 +60,7 @@ public record GucType(String vartype, String unit) {
         return Optional.empty();
     }
 
-    /** The server takes any beginning that can only mean one of the words. */
+    /** Parses a boolean like PostgreSQL, which accepts any unambiguous prefix of on, off, true, false, yes or no. */
     private static Optional<String> bool(String value) {
         String word = value.toLowerCase(Locale.ROOT);
         if (word.isEmpty() || word.equals("o")) {

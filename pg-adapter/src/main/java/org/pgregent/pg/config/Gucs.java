@@ -15,8 +15,8 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.pg.process.PgVersions;
 
 /**
- * The parameters that the agent controls: their values come from the dynamic configuration or from a default, never from a
- * node's own file, for a standby with less than its primary stops replaying.
+ * The server parameters that the agent controls. Their values come from the dynamic configuration or a default, never
+ * from the local configuration, because a standby with lower limits than its primary stops replaying WAL.
  */
 public final class Gucs {
 
@@ -39,7 +39,7 @@ public final class Gucs {
     private static final Set<String> NEVER_SETTABLE = Set.of("listen_addresses", "port", "cluster_name");
     private static final Set<String> WAL_KEEP = Set.of("wal_keep_size", "wal_keep_segments");
 
-    /** What a standby must have no less of than pg_control says its primary had; by pg_controldata's words. */
+    /** Parameters that must not be lower on a standby than on its primary, with their pg_controldata labels. */
     public static final Map<String, String> IN_CONTROL_FILE = Map.of(
             "max_connections", "max_connections setting",
             "max_prepared_transactions", "max_prepared_xacts setting",
@@ -49,14 +49,13 @@ public final class Gucs {
 
     private Gucs() {}
 
-    /** The names passed on the command line. */
     public static Set<String> onCommandLine() {
         Set<String> names = new java.util.TreeSet<>(NEVER_SETTABLE);
         FROM_DYNAMIC.forEach(guc -> names.add(guc.name()));
         return names;
     }
 
-    /** The values for the command line. The consumer gets a sentence for each that is not taken as written. */
+    /** Returns the command-line parameters. An invalid value is replaced by its default, with a warning. */
     public static SortedMap<String, String> controlled(
             Map<String, String> dynamic, PgConfig config, Consumer<String> warn) {
         SortedMap<String, String> values = new TreeMap<>();
@@ -75,14 +74,14 @@ public final class Gucs {
         return values;
     }
 
-    /** Of the values for the command line, those of another file; what a node is called and where it listens stays. */
-    static SortedMap<String, String> takenBack(Map<String, String> commandLine, Map<String, String> former) {
+    /** Resets each parameter to its value in {@code former}, except listen_addresses, port and cluster_name. */
+    static SortedMap<String, String> reverted(Map<String, String> commandLine, Map<String, String> former) {
         SortedMap<String, String> values = new TreeMap<>(commandLine);
         values.replaceAll((name, value) -> NEVER_SETTABLE.contains(name) ? value : former.getOrDefault(name, value));
         return values;
     }
 
-    /** What one gets that the server does not take either. */
+    /** Returns the default of an agent-controlled parameter, for use if PostgreSQL rejects the configured value. */
     static Optional<String> fallback(String name) {
         return FROM_DYNAMIC.stream()
                 .filter(guc -> guc.name().equals(name))
@@ -90,14 +89,14 @@ public final class Gucs {
                 .findFirst();
     }
 
-    /** Whether neither a node's file nor a role may set it. */
+    /** Whether the parameter cannot be overridden by local or role-specific configuration. */
     static boolean isProtected(String name) {
         return WAL_KEEP.contains(name)
                 || NEVER_SETTABLE.contains(name)
                 || fallback(name).isPresent();
     }
 
-    /** How much WAL is kept for standbys without a slot: for the file only, under the name that the version has for it. */
+    /** Returns wal_keep_size or wal_keep_segments, by version. It goes in the file, not on the command line. */
     static Map<String, String> walKeep(Map<String, String> dynamic, int major, Consumer<String> warn) {
         long megabytes = accepted("wal_keep_size", dynamic, "MB", 16, "128MB", warn)
                 .or(() ->
@@ -122,7 +121,7 @@ public final class Gucs {
     }
 
     static String defaulting(String name, String value, String fallback) {
-        return "postgresql parameter " + name + "=" + Confidential.shown(name, value)
+        return "postgresql parameter " + name + "=" + SecretMasking.mask(name, value)
                 + " failed validation, defaulting to " + fallback;
     }
 
@@ -139,14 +138,12 @@ public final class Gucs {
         return level.equals("hot_standby") ? "replica" : level;
     }
 
-    /** All that a server of that folder is started with. */
     public static List<String> arguments(Path dataDir, Path conf, Map<String, String> values) {
         List<String> arguments = new ArrayList<>(List.of("-D", dataDir.toString(), "--config-file=" + conf));
         arguments.addAll(arguments(values));
         return arguments;
     }
 
-    /** As arguments of the server. */
     public static List<String> arguments(Map<String, String> values) {
         List<String> arguments = new ArrayList<>();
         values.forEach((name, value) -> arguments.add("--" + name + "=" + value));

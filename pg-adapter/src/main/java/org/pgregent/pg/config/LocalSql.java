@@ -21,21 +21,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs statements on this node's own server, each piece of work on a new connection. If no login is possible, short work uses the
- * heartbeat connection, which outlasts a changed password, a full connection table and a lock on pg_authid.
+ * Runs SQL on the local server, with a new connection for each call. If connecting fails, short calls use the heartbeat
+ * connection, which survives a password change, exhausted max_connections and a lock on pg_authid.
  */
 public final class LocalSql {
 
     private static final Logger LOG = LoggerFactory.getLogger(LocalSql.class);
 
-    /** No statement here takes longer on a server that is well. */
-    private static final Duration SHORT = Duration.ofSeconds(10);
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(10);
 
-    /** The driver's own limits should end a call first, with a better message. */
+    /** Extra waiting time, so that the driver's own timeout fires first with its more specific message. */
     private static final Duration GRACE = Duration.ofSeconds(1);
 
-    /** The limit for a login on a standby, whose locks may be those of a dead primary. */
-    private static final Duration LOGIN = Duration.ofSeconds(1);
+    /** A short connect timeout for standbys, where a login can block on a catalog lock left by a dead primary. */
+    private static final Duration STANDBY_CONNECT_TIMEOUT = Duration.ofSeconds(1);
 
     private final Connections connections;
     private final Supplier<Optional<Connection>> heartbeat;
@@ -47,16 +46,15 @@ public final class LocalSql {
         this.standby = standby;
     }
 
-    /** Something to do with a connection. */
     public interface Work<T> {
         T with(Statement statement) throws SQLException, InterruptedException, PostgresException;
     }
 
     public <T> T run(String what, Deadline deadline, Work<T> work) throws PostgresException, InterruptedException {
-        return run(what, deadline.atMost(SHORT), heartbeat.get(), work);
+        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), work);
     }
 
-    /** For what may take as long as the deadline says, such as a checkpoint. */
+    /** Runs a long operation, such as a checkpoint, that is limited only by the deadline. */
     public <T> T runLong(String what, Deadline limit, Work<T> work) throws PostgresException, InterruptedException {
         return run(what, limit, Optional.empty(), work);
     }
@@ -66,22 +64,22 @@ public final class LocalSql {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
         }
-        // A blocked read does not hear an interrupt, so it happens on another thread, and the waiting thread cuts the
-        // connection.
+        // A socket read ignores interrupts. So query on another thread; if interrupted, this one aborts the connection.
         AtomicReference<Connection> open = new AtomicReference<>();
         FutureTask<T> task = new FutureTask<>(() -> {
             Connection opened;
             boolean impatient = spare.isPresent() && standby.getAsBoolean();
             try {
-                opened = connections.local("Patroni", impatient ? limit.atMost(LOGIN) : limit, limit);
+                opened = connections.local("Patroni", impatient ? limit.atMost(STANDBY_CONNECT_TIMEOUT) : limit, limit);
             } catch (SQLException noLogin) {
-                // Callers rely on the postmaster having passed on an earlier SIGHUP. An error from the server proves
-                // that. A standby needs no proof, because its postmaster also passes on the later signal to promote.
+                // Fall back to the heartbeat connection only if its backend cannot miss a reload requested earlier.
+                // That holds if the server itself refused the login, as the postmaster has then forwarded SIGHUP. On a
+                // standby, fall back anyway: its postmaster handles the SIGHUP before any later promotion.
                 boolean answered = noLogin instanceof PSQLException error && error.getServerErrorMessage() != null;
                 if (spare.isEmpty() || !(answered || impatient) || Thread.interrupted()) {
                     throw noLogin;
                 }
-                LOG.debug("{}: using the heartbeat connection", what, noLogin);
+                LOG.debug("Cannot connect for {}; using the heartbeat connection", what, noLogin);
                 try (Statement statement = spare.get().createStatement()) {
                     return work.with(statement);
                 }
@@ -89,7 +87,7 @@ public final class LocalSql {
             try (Connection connection = opened) {
                 open.set(connection);
                 if (Thread.interrupted()) {
-                    // Cut while it was still connecting, which hears no interrupt.
+                    // Connecting cannot be interrupted, so check now whether the caller canceled in the meantime.
                     throw new InterruptedException(what);
                 }
                 Connections.limit(connection, limit);
@@ -104,22 +102,22 @@ public final class LocalSql {
             thread.start();
         } catch (OutOfMemoryError noThread) {
             throw new PostgresException(
-                    what + ": no thread can be started; raise TasksMax or the limit on processes", noThread);
+                    what + ": cannot start a thread; raise TasksMax or the limit on processes", noThread);
         }
         try {
             return task.get(limit.leftMillis() + GRACE.toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
-            cut(open, task);
+            cancel(open, task);
             throw e;
         } catch (TimeoutException e) {
-            cut(open, task);
+            cancel(open, task);
             throw new PostgresException(what + ": PostgreSQL did not answer in time", e);
         } catch (ExecutionException e) {
             throw failure(what, e.getCause());
         }
     }
 
-    /** Does nothing if no login is possible. A checkpoint that the agent requests only saves time later. */
+    /** Runs CHECKPOINT, or only warns if the agent cannot connect. These checkpoints are merely an optimization. */
     public void checkpoint(Deadline deadline) throws PostgresException, InterruptedException {
         AtomicBoolean loggedIn = new AtomicBoolean();
         try {
@@ -131,19 +129,19 @@ public final class LocalSql {
             if (loggedIn.get()) {
                 throw e;
             }
-            LOG.warn("The checkpoint is left to PostgreSQL, because the agent cannot log in: {}", e.getMessage());
+            LOG.warn("Skipping CHECKPOINT, because the agent cannot connect to PostgreSQL: {}", e.getMessage());
         }
     }
 
-    /** First the flag, then the connection: a thread that opens one in between sees the flag. */
-    private static void cut(AtomicReference<Connection> open, FutureTask<?> task) throws PostgresException {
+    /** Cancels a query. Interrupts before aborting, so that a task that connects between the two steps also stops. */
+    private static void cancel(AtomicReference<Connection> open, FutureTask<?> task) throws PostgresException {
         task.cancel(true);
         Connection connection = open.get();
         if (connection != null) {
             try {
                 connection.abort(Runnable::run);
             } catch (SQLException e) {
-                throw Connections.failure("cutting a connection", e);
+                throw Connections.failure("aborting a connection", e);
             }
         }
     }
@@ -159,7 +157,7 @@ public final class LocalSql {
         return new PostgresException(what + ": " + cause, cause);
     }
 
-    /** The first column of the first row; null if that is NULL or there is no row. */
+    /** Returns the first column of the first row; null if it is NULL or there is no row. */
     public static String text(Statement statement, String sql) throws SQLException {
         try (ResultSet rows = statement.executeQuery(sql)) {
             return rows.next() ? rows.getString(1) : null;

@@ -16,21 +16,16 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ReplicaMethod;
 
 /**
- * What this node's own configuration says of its PostgreSQL.
+ * The PostgreSQL settings from this node's local configuration.
  *
- * @param scope becomes cluster_name
- * @param database for the agent's own connections, and the one published
- * @param parameters the local GUCs; those the agent controls are ignored
- * @param pgHba the whole pg_hba.conf, if not empty
- * @param pgIdent the whole pg_ident.conf, if not empty
- * @param recoveryConf recovery settings of a standby, such as restore_command
- * @param customConf included instead of postgresql.base.conf
+ * @param parameters the local GUCs; those that the agent controls are ignored
+ * @param pgHba the whole pg_hba.conf, if not empty (likewise {@code pgIdent})
  */
 public record PgConfig(
         String scope,
         NodeName name,
         Network network,
-        Folders folders,
+        Directories directories,
         Authentication authentication,
         String database,
         SortedMap<String, String> parameters,
@@ -40,11 +35,10 @@ public record PgConfig(
         Bootstrap bootstrap,
         Optional<String> customConf) {
 
-    /** A place to connect to; an IPv6 address stands here without its brackets. */
     public record HostPort(String host, int port) {
         public HostPort {
             require(!host.isEmpty(), "a host must not be empty");
-            require(port > 0 && port < 65536, "a port lies between 1 and 65535, not " + port);
+            require(port > 0 && port < 65536, "a port must be between 1 and 65535, not " + port);
         }
 
         @Override
@@ -54,10 +48,10 @@ public record PgConfig(
     }
 
     /**
-     * @param listen {@code listen_addresses} as PostgreSQL takes it
-     * @param connect where other members reach this one
-     * @param socket whether the agent itself connects through a socket in the file system, where the server has one
-     * @param replicationSocket the same for the replication protocol
+     * @param listen the entries of {@code listen_addresses}
+     * @param connect the address at which other members reach this server
+     * @param socket whether the agent connects through a Unix socket, if the server has one
+     * @param replicationSocket whether the agent's replication connections use a Unix socket
      */
     public record Network(List<String> listen, int port, HostPort connect, boolean socket, boolean replicationSocket) {
 
@@ -67,12 +61,11 @@ public record PgConfig(
 
         public Network {
             listen = List.copyOf(listen);
-            require(!listen.isEmpty(), "postgresql.listen names no address");
-            require(port > 0 && port < 65536, "a port lies between 1 and 65535, not " + port);
+            require(!listen.isEmpty(), "postgresql.listen must contain an address");
+            require(port > 0 && port < 65536, "a port must be between 1 and 65535, not " + port);
             requireNonNull(connect, "connect");
         }
 
-        /** Where the agent itself connects. */
         public HostPort local() {
             boolean loopback = listen.stream().anyMatch(List.of("*", "localhost", "0.0.0.0", "127.0.0.1")::contains);
             return new HostPort(loopback ? "localhost" : listen.get(0), port);
@@ -80,14 +73,10 @@ public record PgConfig(
     }
 
     /**
-     * @param configDir where postgresql.conf, pg_hba.conf and pg_ident.conf live; often the data folder itself
-     * @param stateDir the agent's own folder for this data folder, private, on a disk that survives a restart
-     * @param binDir where PostgreSQL's programs are; empty to look in PATH and the usual places
-     * @param binNames other names for some of the programs
-     * @param pgpass the file with passwords for programs; written by the agent
-     * @param confName the name of postgresql.conf without its ending
+     * @param stateDir the agent's private state directory for this data directory, on persistent storage
+     * @param confName the name of postgresql.conf without its extension
      */
-    public record Folders(
+    public record Directories(
             Path dataDir,
             Path configDir,
             Path stateDir,
@@ -95,26 +84,22 @@ public record PgConfig(
             Map<String, String> binNames,
             Path pgpass,
             String confName) {
-        public Folders {
+        public Directories {
             require(dataDir.isAbsolute(), "postgresql.data_dir must be an absolute path, is '" + dataDir + "'");
             require(configDir.isAbsolute(), "postgresql.config_dir must be an absolute path, is '" + configDir + "'");
-            require(stateDir.isAbsolute(), "the state folder must be an absolute path, is '" + stateDir + "'");
-            require(!stateDir.startsWith(dataDir), "the state folder must not lie in the data folder");
+            require(stateDir.isAbsolute(), "the state directory must be an absolute path, is '" + stateDir + "'");
+            require(!stateDir.startsWith(dataDir), "the state directory must not be inside the data directory");
             requireNonNull(binDir, "binDir");
             binNames = Map.copyOf(binNames);
             requireNonNull(pgpass, "pgpass");
             require(
                     confName.matches("[^/\\s]+"),
-                    "postgresql.config_base_name is a file's name without its ending, such as postgresql, not '"
+                    "postgresql.config_base_name must be a file name without extension, such as postgresql, not '"
                             + confName + "'");
         }
     }
 
-    /**
-     * A user and how it connects.
-     *
-     * @param options connection keys beside user and password, such as {@code sslmode}, by libpq's names
-     */
+    /** A database user. {@code options} holds further libpq connection keywords, such as sslmode. */
     public record Credentials(String username, Optional<String> password, Map<String, String> options) {
         public Credentials {
             require(!username.isEmpty(), "a user name must not be empty");
@@ -122,14 +107,13 @@ public record PgConfig(
             options = Collections.unmodifiableMap(new LinkedHashMap<>(options));
         }
 
-        /** The password stays out of logs. */
         @Override
         public String toString() {
             return username;
         }
     }
 
-    /** The rewind user is the superuser when the configuration names none. */
+    /** The agent's database users. The rewind user defaults to the superuser. */
     public record Authentication(Credentials superuser, Credentials replication, Credentials rewind) {
         public Authentication {
             requireNonNull(superuser, "superuser");
@@ -139,10 +123,8 @@ public record PgConfig(
     }
 
     /**
-     * @param initdb options as {@code name} or {@code name=value}, without dashes
-     * @param pgHba lines appended to initdb's pg_hba.conf when no other list is given
-     * @param custom makes the data in place of initdb
-     * @param postBootstrap run when the data is there, before clients may connect
+     * @param initdb initdb options as {@code name} or {@code name=value}, without dashes
+     * @param pgHba lines appended to initdb's pg_hba.conf unless {@code postgresql.pg_hba} is set
      */
     public record Bootstrap(
             List<String> initdb, List<String> pgHba, Optional<CustomBootstrap> custom, Optional<String> postBootstrap) {
@@ -153,26 +135,23 @@ public record PgConfig(
             requireNonNull(postBootstrap, "postBootstrap");
         }
 
-        /** By initdb alone. */
         public Bootstrap(List<String> initdb, List<String> pgHba) {
             this(initdb, pgHba, Optional.empty(), Optional.empty());
         }
     }
 
     /**
-     * A command that makes a new cluster's data, such as from a backup.
+     * A command that creates the data directory of a new cluster, for example from a backup.
      *
-     * @param name of its section under {@code bootstrap}
-     * @param options what else that section says, by name, for the command
-     * @param told whether it is told scope and data folder too
-     * @param keepRecoverySettings the server recovers as the command has prepared it
-     * @param recovery settings for the recovery before the first start; none where there is nothing to recover
+     * @param options the other keys of the section {@code bootstrap.NAME}, passed as arguments
+     * @param keepRecoverySettings whether the recovery settings written by the command are kept
+     * @param recovery the settings for the initial recovery; empty if no recovery is needed
      */
     public record CustomBootstrap(
             String name,
             String command,
             Map<String, Object> options,
-            boolean told,
+            boolean passesScopeAndDataDir,
             boolean keepRecoverySettings,
             Map<String, String> recovery) {
         public CustomBootstrap {
@@ -183,7 +162,7 @@ public record PgConfig(
 
         public List<String> arguments(String scope, Path dataDir) {
             List<String> arguments = new ArrayList<>();
-            if (told) {
+            if (passesScopeAndDataDir) {
                 arguments.add(ReplicaMethod.argument("scope", scope));
                 arguments.add(ReplicaMethod.argument("datadir", dataDir));
             }
@@ -196,7 +175,7 @@ public record PgConfig(
         require(!scope.isEmpty(), "the scope must not be empty");
         requireNonNull(name, "name");
         requireNonNull(network, "network");
-        requireNonNull(folders, "folders");
+        requireNonNull(directories, "directories");
         requireNonNull(authentication, "authentication");
         require(!database.isEmpty(), "postgresql.database must not be empty");
         parameters = Collections.unmodifiableSortedMap(new TreeMap<>(parameters));
@@ -207,13 +186,12 @@ public record PgConfig(
         requireNonNull(customConf, "customConf");
     }
 
-    /** Whether the agent controls that parameter, so that {@link #parameters} cannot set it. */
     public static boolean isControlled(String parameter) {
         return Gucs.isProtected(parameter.toLowerCase(Locale.ROOT));
     }
 
     public Path dataDir() {
-        return folders.dataDir();
+        return directories.dataDir();
     }
 
     private static void require(boolean condition, String message) {

@@ -17,17 +17,17 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.ConfigCheck.Complaint;
+import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.process.AtomicFiles;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The server's configuration files. At run time the user's base file is weakest, then the generated one, then
- * postgresql.auto.conf, then the command line.
+ * Writes the server's configuration files. In ascending precedence, PostgreSQL applies the user's base file, the
+ * generated file, postgresql.auto.conf and the command line.
  */
 public final class PgConfigFiles {
 
@@ -40,28 +40,29 @@ public final class PgConfigFiles {
     private final PgPass passwords;
     private final ConfigCheck check;
     private final ConfigChanges changes;
-    private final ConfigCopies copies;
+    private final ConfigBackups backups;
     private final Path dataDir;
     private final ConfFile conf;
     private final Path base;
-    // What was last wanted, and what the server took of it: no need to ask again, or to say again what was wrong.
-    private Optional<ConfigPlan> asked = Optional.empty();
-    private volatile Optional<ConfigPlan> taken = Optional.empty();
-    private Optional<String> toldOfClearText = Optional.empty();
+    // The configuration last requested, and the same after validation. They are cached so that an unchanged
+    // configuration is not validated again and its warnings are not repeated.
+    private Optional<ConfigPlan> requestedPlan = Optional.empty();
+    private volatile Optional<ConfigPlan> validatedPlan = Optional.empty();
+    private Optional<String> loggedCleartextReason = Optional.empty();
 
     public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check, ConfigChanges changes) {
         this.config = config;
         this.passwords = passwords;
         this.check = check;
         this.changes = changes;
-        this.copies = new ConfigCopies(config.folders());
+        this.backups = new ConfigBackups(config.directories());
         this.dataDir = config.dataDir();
-        Path folder = config.folders().configDir();
-        this.conf = new ConfFile(folder.resolve(config.folders().confName() + ".conf"));
-        this.base = folder.resolve(config.folders().confName() + ".base.conf");
+        Path configDir = config.directories().configDir();
+        this.conf = new ConfFile(configDir.resolve(config.directories().confName() + ".conf"));
+        this.base = configDir.resolve(config.directories().confName() + ".base.conf");
     }
 
-    /** The next writing goes by this; where the files are stays as it was. Returns whether the users changed. */
+    /** Sets the configuration for later writes; file locations stay fixed. Returns whether credentials changed. */
     public boolean reconfigure(PgConfig changed) {
         config = changed;
         return passwords.reconfigure(changed.authentication());
@@ -71,16 +72,10 @@ public final class PgConfigFiles {
         return conf.path();
     }
 
-    public ConfigCopies copies() {
-        return copies;
+    public ConfigBackups backups() {
+        return backups;
     }
 
-    /**
-     * What a server is to be when it starts next.
-     *
-     * @param standby whether it asks for standby
-     * @param upstream whom to follow then
-     */
     public record RunAs(boolean standby, Optional<Upstream> upstream) {
         public static final RunAs PRIMARY = new RunAs(false, Optional.empty());
 
@@ -89,7 +84,6 @@ public final class PgConfigFiles {
         }
     }
 
-    /** The role the files ask for now. */
     public RunAs role() {
         return isStandby() ? RunAs.standbyOf(upstream()) : RunAs.PRIMARY;
     }
@@ -98,7 +92,7 @@ public final class PgConfigFiles {
         return Files.exists(dataDir.resolve("standby.signal")) || Files.exists(dataDir.resolve("recovery.signal"));
     }
 
-    /** For a copy of another node's data, which must never be started as a primary of its own. */
+    /** Creates standby.signal. A clone of another node must never start as a primary. */
     public void makeStandby() throws PostgresException {
         signal(true);
     }
@@ -107,11 +101,11 @@ public final class PgConfigFiles {
         try {
             return RecoveryFiles.signal(dataDir, standby);
         } catch (IOException e) {
-            throw new PostgresException("cannot change the standby signal: " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot create or remove standby.signal: " + DataDirectory.reason(e), e);
         }
     }
 
-    /** Brings all files in line. Returns whether any of them changed. */
+    /** Writes all configuration files and the signal file for the role. Returns whether any file changed. */
     public boolean write(PostgresSettings settings, RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
         boolean changed = prepare(settings, role, deadline);
@@ -119,14 +113,14 @@ public final class PgConfigFiles {
         return changed || signalled;
     }
 
-    /** The same without the signal: the folder is not yet what the files speak of. */
+    /** Like {@link #write}, but does not create or remove standby.signal. Used before pg_rewind, for example. */
     public boolean prepare(PostgresSettings settings, RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
         try {
             beforeConnecting(settings);
             Files.createDirectories(base.getParent());
             keepBase();
-            copies.bringOver();
+            backups.copyMissingAuthFiles();
             if (role.upstream().isPresent()) {
                 passwords.write(role.upstream().get());
             }
@@ -134,42 +128,42 @@ public final class PgConfigFiles {
             boolean changed = writeConf(plan, role, deadline);
             changed |= writeRules("hba_file", "pg_hba.conf", plan.hba(), plan);
             changed |= writeRules("ident_file", "pg_ident.conf", plan.ident(), plan);
-            changed |= RecoveryFiles.strip(dataDir, RecoveryFiles::isOfRecovery);
+            changed |= RecoveryFiles.strip(dataDir, RecoveryFiles::isRecoveryParameter);
             if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
                 LOG.warn(
                         "synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
                 changed = true;
             }
-            tellOfClearText(settings);
+            warnAboutCleartext(settings);
             return changed;
         } catch (IOException e) {
-            throw new PostgresException("cannot write PostgreSQL's configuration: " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot write PostgreSQL's configuration: " + DataDirectory.reason(e), e);
         }
     }
 
-    /** Decides by the cluster's settings how this node connects to others. */
+    /** Determines from the cluster settings whether connections to other nodes may send cleartext passwords. */
     public void beforeConnecting(PostgresSettings settings) {
         passwords.othersNeedClearText(
                 ConfigPlan.clearTextElsewhere(settings, config).isPresent());
     }
 
-    /** Once for each reason, unless {@code require_auth} is set. */
-    private void tellOfClearText(PostgresSettings settings) {
+    private void warnAboutCleartext(PostgresSettings settings) {
         PgConfig.Authentication users = passwords.users();
-        Optional<String> reason = ClearText.refusedBy(users).equals(users)
+        Optional<String> reason = CleartextAuth.refuseCleartext(users).equals(users)
                 ? Optional.empty()
-                : ClearText.neededHere(config.folders()).or(() -> ConfigPlan.clearTextElsewhere(settings, config));
-        if (reason.isPresent() && !reason.equals(toldOfClearText)) {
+                : CleartextAuth.neededLocally(config.directories())
+                        .or(() -> ConfigPlan.clearTextElsewhere(settings, config));
+        if (reason.isPresent() && !reason.equals(loggedCleartextReason)) {
             LOG.warn(
-                    "Passwords are sent in clear to any program that has taken PostgreSQL's port and asks for them, because {}."
+                    "Passwords would be sent in cleartext to any program that takes over PostgreSQL's port and requests them, because {}."
                             + " Use scram-sha-256 in the pg_hba.conf of every node; then set require_auth: '!password' for the"
-                            + " users below postgresql.authentication. To leave it like this, set require_auth: ''",
+                            + " users under postgresql.authentication. To accept the risk, set require_auth: ''",
                     reason.get());
         }
-        toldOfClearText = reason;
+        loggedCleartextReason = reason;
     }
 
-    /** The first time the file is the user's or initdb's own: that becomes the base. */
+    /** On first use, renames the postgresql.conf written by the user or initdb to postgresql.base.conf. */
     private void keepBase() throws IOException {
         if (Files.exists(base)) {
             return;
@@ -179,11 +173,11 @@ public final class PgConfigFiles {
             AtomicFiles.sync(base.getParent());
             return;
         }
-        // With a folder or a name of its own, what there is to begin with lies in the data folder.
+        // With a custom config_dir or config_base_name, the initial file is in the data directory.
         for (String name : List.of("postgresql.base.conf", "postgresql.conf")) {
             Path made = dataDir.resolve(name);
             if (ConfFile.isForeign(made)) {
-                AtomicFiles.write(base, Files.readAllBytes(made), copies.mode());
+                AtomicFiles.write(base, Files.readAllBytes(made), backups.mode());
                 return;
             }
         }
@@ -193,56 +187,61 @@ public final class PgConfigFiles {
             throws IOException, PostgresException, InterruptedException {
         String text = render(plan, role);
         ConfigPlan fitting;
-        if (asked.equals(Optional.of(plan))) {
-            fitting = taken.orElse(plan);
+        if (requestedPlan.equals(Optional.of(plan))) {
+            fitting = validatedPlan.orElse(plan);
         } else {
-            fitting = text.equals(conf.text()) ? plan : sift(plan, role, deadline);
-            List<String> known = taken.map(ConfigPlan::warnings).orElse(List.of());
+            fitting = text.equals(conf.text()) ? plan : validate(plan, role, deadline);
+            List<String> known = validatedPlan.map(ConfigPlan::warnings).orElse(List.of());
             fitting.warnings().stream().filter(line -> !known.contains(line)).forEach(LOG::warn);
         }
-        taken = Optional.of(fitting);
-        // The user may correct the files at any time, so they are checked again.
-        asked = Optional.of(plan).filter(any -> !usesLastValid());
-        boolean changed = AtomicFiles.write(conf.path(), render(fitting, role), copies.mode());
+        validatedPlan = Optional.of(fitting);
+        // While the user's include files have an error, skip the cache, so that the next write checks them again.
+        requestedPlan = Optional.of(plan).filter(any -> !usesLastValid());
+        boolean changed = AtomicFiles.write(conf.path(), render(fitting, role), backups.mode());
         if (!usesLastValid()) {
             Files.deleteIfExists(base.resolveSibling(LAST_VALID));
         }
         return changed;
     }
 
-    /** The user's files have an error, so the generated file includes their last valid values instead. */
+    /** Whether postgresql.conf includes a file of last valid values in place of user files that have an error. */
     public boolean usesLastValid() {
-        return taken.flatMap(ConfigPlan::customConf).filter(LAST_VALID::equals).isPresent();
+        return validatedPlan
+                .flatMap(ConfigPlan::customConf)
+                .filter(LAST_VALID::equals)
+                .isPresent();
     }
 
     /**
-     * With a syntax error in any file, PostgreSQL ignores a reload. A standby could then neither follow a new leader nor be promoted in
-     * strict mode, and a primary could not replace a synchronous standby. The user's files are never changed.
+     * Makes postgresql.conf include a file with the last valid parameter values instead of the user's faulty files,
+     * which are never modified. PostgreSQL ignores a reload if any file has a syntax error. A standby could then
+     * neither follow a new leader nor be promoted in synchronous_mode_strict, and a primary could not replace a
+     * synchronous standby.
      */
     private ConfigPlan withLastValid(ConfigPlan plan, Deadline deadline) throws IOException, InterruptedException {
         Path file = base.resolveSibling(LAST_VALID);
         Optional<String> text = changes.lastValidFile(deadline);
         if (text.isPresent()) {
-            AtomicFiles.write(file, text.get(), copies.mode());
+            AtomicFiles.write(file, text.get(), backups.mode());
         }
         return Files.exists(file) ? plan.including(LAST_VALID) : plan;
     }
 
-    /** Asks the server what it would say to the file, and again without what it refuses. */
-    private ConfigPlan sift(ConfigPlan wanted, RunAs role, Deadline deadline)
+    /** Checks the configuration with postgres -C, corrects or drops the rejected parameters, and checks again. */
+    private ConfigPlan validate(ConfigPlan wanted, RunAs role, Deadline deadline)
             throws IOException, PostgresException, InterruptedException {
         Path draft = conf.path().resolveSibling(conf.path().getFileName() + ".check");
         ConfigPlan plan = wanted;
         try {
             for (int i = 0; i < CHECKS; i++) {
-                AtomicFiles.write(draft, render(plan, role), copies.mode());
-                List<Complaint> complaints = check.complaints(draft, deadline);
-                ConfigPlan mended = plan.mended(complaints);
+                AtomicFiles.write(draft, render(plan, role), backups.mode());
+                List<ParameterError> complaints = check.findErrors(draft, deadline);
+                ConfigPlan mended = plan.corrected(complaints);
                 if (mended.equals(plan)) {
                     complaints.forEach(complaint -> LOG.warn(
-                            "PostgreSQL refuses its configuration for something that stands in another file than {}: {}",
+                            "PostgreSQL rejects its configuration because of an error in a file other than {}: {}",
                             conf.path(),
-                            Confidential.isSecret(complaint.name()) ? complaint.name() : complaint.reason()));
+                            SecretMasking.isSecret(complaint.name()) ? complaint.name() : complaint.reason()));
                     mended = complaints.isEmpty() ? plan : withLastValid(plan, deadline);
                     if (mended.equals(plan)) {
                         break;
@@ -262,7 +261,7 @@ public final class PgConfigFiles {
     }
 
     private ConfigPlan plan(PostgresSettings settings, RunAs role) throws PostgresException {
-        ConfigPlan plan = ConfigPlan.of(settings, config, role, PgVersions.ofFolder(dataDir));
+        ConfigPlan plan = ConfigPlan.of(settings, config, role, PgVersions.ofDataDirectory(dataDir));
         if (settings.synchronous().isPresent()) {
             StandbyNames inFile = StandbyNames.parse(value(STANDBY_NAMES).orElse(""));
             SortedMap<String, String> parameters = new TreeMap<>(plan.parameters());
@@ -277,81 +276,85 @@ public final class PgConfigFiles {
         return missing.isEmpty()
                 ? plan
                 : plan.withoutCustomConf("postgresql.custom_conf names " + missing.get()
-                        + ", which cannot be read: going on with " + base + "; correct the setting");
+                        + ", which cannot be read: using " + base + "; correct the setting");
     }
 
     private boolean writeRules(String parameter, String name, List<String> lines, ConfigPlan plan) throws IOException {
         Path file = base.resolveSibling(name);
         return writesRules(parameter, file, lines, plan)
-                && AtomicFiles.write(file, ConfFile.HEADER + String.join("\n", lines) + "\n", copies.mode());
+                && AtomicFiles.write(file, ConfFile.HEADER + String.join("\n", lines) + "\n", backups.mode());
     }
 
-    /** Not where the user has named a file of his own. */
+    /** Whether the agent manages this file: rules are configured, and hba_file or ident_file points to it. */
     private static boolean writesRules(String parameter, Path file, List<String> lines, ConfigPlan plan) {
         return !lines.isEmpty() && file.toString().equals(plan.parameters().get(parameter));
     }
 
     /**
-     * After a start that failed: writes the parameters and the rules that a server last started with, for the same role.
-     *
-     * @return what the command line is to be then; empty if those are the same, or unknown
+     * After a failed start, restores the parameters and pg_hba.conf of the last successful start, keeping the role.
+     * Returns the command-line parameters to use; empty if the previous configuration is identical or unknown.
      */
-    public Optional<SortedMap<String, String>> takeBack(PostgresSettings settings, RunAs role)
+    public Optional<SortedMap<String, String>> restorePrevious(PostgresSettings settings, RunAs role)
             throws PostgresException {
-        ConfigPlan plan = taken.orElseThrow();
+        ConfigPlan plan = validatedPlan.orElseThrow();
         try {
             SortedMap<String, String> former = new TreeMap<>(ConfFile.values(
-                    new String(copies.kept(conf.path().getFileName().toString()), StandardCharsets.UTF_8)));
-            byte[] rules = copies.kept("pg_hba.conf");
+                    new String(backups.readBackup(conf.path().getFileName().toString()), StandardCharsets.UTF_8)));
+            byte[] rules = backups.readBackup("pg_hba.conf");
             Path hba = base.resolveSibling("pg_hba.conf");
-            // In a file that the agent does not write, a difference is the user's edit.
+            // If the agent does not manage pg_hba.conf, a difference is the user's edit and is not reverted.
             boolean otherRules = writesRules("hba_file", hba, plan.hba(), plan)
                     && rules.length > 0
                     && Files.exists(hba)
                     && !Arrays.equals(rules, Files.readAllBytes(hba));
-            former.keySet().removeIf(RecoveryFiles::isOfRecovery);
+            former.keySet().removeIf(RecoveryFiles::isRecoveryParameter);
             if (settings.synchronous().isPresent() && !former.isEmpty()) {
-                // The key sync relies on the present names.
+                // Do not revert synchronous_standby_names: it must stay consistent with the /sync key in the DCS.
                 former.put(STANDBY_NAMES, value(STANDBY_NAMES).orElse(""));
             }
             if (former.isEmpty() || former.equals(withoutRecovery(plan.parameters())) && !otherRules) {
                 return Optional.empty();
             }
-            LOG.warn("PostgreSQL did not start with its changed configuration: trying the one it last started with");
-            SortedMap<String, String> commandLine = Gucs.takenBack(plan.commandLine(), former);
+            LOG.warn(
+                    "PostgreSQL did not start with its changed configuration; retrying with the configuration of its last successful start");
+            SortedMap<String, String> commandLine = Gucs.reverted(plan.commandLine(), former);
             former.putAll(commandLine);
-            AtomicFiles.write(conf.path(), render(plan.withParameters(former, commandLine), role), copies.mode());
+            AtomicFiles.write(conf.path(), render(plan.withParameters(former, commandLine), role), backups.mode());
             if (otherRules) {
-                AtomicFiles.write(hba, rules, copies.mode());
+                AtomicFiles.write(hba, rules, backups.mode());
             }
             return Optional.of(commandLine);
         } catch (IOException e) {
-            throw new PostgresException("cannot take back PostgreSQL's configuration: " + DataFolder.reason(e), e);
+            throw new PostgresException(
+                    "cannot restore PostgreSQL's previous configuration: " + DataDirectory.reason(e), e);
         }
     }
 
     private static SortedMap<String, String> withoutRecovery(Map<String, String> parameters) {
         SortedMap<String, String> rest = new TreeMap<>(parameters);
-        rest.keySet().removeIf(RecoveryFiles::isOfRecovery);
+        rest.keySet().removeIf(RecoveryFiles::isRecoveryParameter);
         return rest;
     }
 
-    /** The parameters that no file may change, as last written; empty before that. */
     public SortedMap<String, String> commandLine() {
-        return taken.map(plan -> new TreeMap<>(plan.commandLine())).orElse(new TreeMap<>());
+        return validatedPlan.map(plan -> new TreeMap<>(plan.commandLine())).orElse(new TreeMap<>());
     }
 
-    /** As last written. The agent's own sessions cannot tell, because they lower it. */
+    /** Returns the last written synchronous_commit. It cannot be queried, because the agent's sessions override it. */
     public String synchronousCommit() {
-        return taken.map(plan -> plan.parameters().get("synchronous_commit")).orElse("on");
+        return validatedPlan
+                .map(plan -> plan.parameters().get("synchronous_commit"))
+                .orElse("on");
     }
 
-    /** Whom the files name, if they were written here. */
     public Optional<Upstream> upstream() {
         return value("primary_conninfo").flatMap(this::upstreamOf);
     }
 
-    /** The node's name is not part of a connection string; it stands in a comment of our file, if the file speaks of that node. */
+    /**
+     * Parses a connection string into an upstream node. If its host and port match the primary_conninfo that the agent
+     * wrote to postgresql.conf, the node name comes from a comment in that file; otherwise the host is the name.
+     */
     public Optional<Upstream> upstreamOf(String conninfo) {
         Map<String, String> keys = ConnInfo.parse(conninfo);
         String host = keys.getOrDefault("host", "");
@@ -363,12 +366,11 @@ public final class PgConfigFiles {
         boolean same = ours.isPresent()
                 && host.equals(ours.get().get("host"))
                 && port.equals(ours.get().getOrDefault("port", "5432"));
-        String name = same ? conf.followed().orElse(host) : host;
+        String name = same ? conf.upstreamName().orElse(host) : host;
         String database = keys.getOrDefault("dbname", config.database());
         return Optional.of(new Upstream(new NodeName(name), host, Integer.parseInt(port), database));
     }
 
-    /** What the generated file sets the parameter to. */
     public Optional<String> value(String name) {
         return conf.value(name);
     }

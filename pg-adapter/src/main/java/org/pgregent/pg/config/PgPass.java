@@ -13,12 +13,12 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.PgVersions;
 
 /**
- * The files with passwords that libpq reads: for programs and for the standby's own receiver, so that none is ever an argument. And
- * the users themselves, who may change while the agent runs: passwords are rotated.
+ * Writes the password files that libpq reads in client programs and the WAL receiver, so that no password appears on a
+ * command line. Also holds the current credentials, which may be rotated while the agent runs.
  */
 public final class PgPass {
 
@@ -29,9 +29,9 @@ public final class PgPass {
     private volatile PgConfig.Authentication users;
     private volatile boolean othersNeedClearText = true;
 
-    public PgPass(PgConfig.Folders folders, PgConfig.Authentication users) {
-        this.file = folders.pgpass();
-        this.services = folders.stateDir().resolve("pg_service.conf");
+    public PgPass(PgConfig.Directories directories, PgConfig.Authentication users) {
+        this.file = directories.pgpass();
+        this.services = directories.stateDir().resolve("pg_service.conf");
         this.users = users;
     }
 
@@ -39,22 +39,19 @@ public final class PgPass {
         return file;
     }
 
-    /** As whom the agent and its programs connect now. */
     public PgConfig.Authentication users() {
         return users;
     }
 
-    /** The same for connections to other nodes. */
-    public PgConfig.Authentication usersElsewhere() {
-        return othersNeedClearText ? users : ClearText.refusedBy(users);
+    /** Returns the credentials for other nodes. They refuse cleartext authentication unless a node may need it. */
+    public PgConfig.Authentication remoteUsers() {
+        return othersNeedClearText ? users : CleartextAuth.refuseCleartext(users);
     }
 
-    /** Whether another node's PostgreSQL may need a password in clear. */
     void othersNeedClearText(boolean need) {
         othersNeedClearText = need;
     }
 
-    /** Returns whether that changed anything. */
     boolean reconfigure(PgConfig.Authentication changed) {
         boolean differs = !users.equals(changed);
         users = changed;
@@ -62,31 +59,30 @@ public final class PgPass {
     }
 
     /**
-     * For a program of that major version that connects as that user. What unlocks the user's key has no place in the password
-     * file and no variable, but may stand in a file of services.
+     * Returns the environment for a client program of the given major version. {@code sslpassword} goes into a
+     * connection service file, because libpq reads it from neither the password file nor a variable.
      */
     public Map<String, String> environment(Credentials user, int major) throws PostgresException {
         Map<String, String> environment = new HashMap<>(forScripts());
-        environment.putAll(Commands.IN_ENGLISH);
-        Optional<String> unlocks = Optional.ofNullable(user.options().get(ConnInfo.KEY_PASSWORD));
-        if (unlocks.isPresent() && PgVersions.SSLPASSWORD.isIn(major)) {
-            write(services, "[" + SERVICE + "]\n" + ConnInfo.KEY_PASSWORD + "=" + unlocks.get() + "\n");
+        environment.putAll(Commands.C_LOCALE);
+        Optional<String> keyPassword = Optional.ofNullable(user.options().get(ConnInfo.KEY_PASSWORD));
+        if (keyPassword.isPresent() && PgVersions.SSLPASSWORD.isIn(major)) {
+            write(services, "[" + SERVICE + "]\n" + ConnInfo.KEY_PASSWORD + "=" + keyPassword.get() + "\n");
             environment.put("PGSERVICEFILE", services.toString());
             environment.put("PGSERVICE", SERVICE);
         }
         return environment;
     }
 
-    /** The same for what users wrote, who may want their own language. */
+    /** Returns the environment for user scripts. Unlike {@link #environment}, it does not force English messages. */
     public Map<String, String> forScripts() {
         Map<String, String> environment = new HashMap<>(Map.of("PGPASSFILE", file.toString()));
-        // The same for all users; a script may connect in ways of its own.
+        // Export the Kerberos service name, because a script may build its own connection string that lacks it.
         Optional.ofNullable(users.replication().options().get("krbsrvname"))
                 .ifPresent(service -> environment.put("PGKRBSRVNAME", service));
         return environment;
     }
 
-    /** Fills the file with the passwords for that host. */
     public void write(Upstream upstream) throws PostgresException {
         write(file, content(upstream));
     }
@@ -96,7 +92,7 @@ public final class PgPass {
             Files.createDirectories(file.toAbsolutePath().getParent());
             AtomicFiles.write(file, content, AtomicFiles.PRIVATE_FILE);
         } catch (IOException e) {
-            throw new PostgresException("cannot write the file of passwords " + file + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot write the password file " + file + ": " + DataDirectory.reason(e), e);
         }
     }
 

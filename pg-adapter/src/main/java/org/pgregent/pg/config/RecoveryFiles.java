@@ -10,10 +10,9 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.pgregent.pg.process.AtomicFiles;
 
-/** The files in the data folder that make a server a standby, or that would meddle with it. */
 public final class RecoveryFiles {
 
-    /** At most one of these may be set, and for us none. */
+    /** The recovery target parameters. PostgreSQL allows at most one to be set, and a standby must have none. */
     static final List<String> TARGETS = List.of(
             "recovery_target",
             "recovery_target_lsn",
@@ -35,11 +34,11 @@ public final class RecoveryFiles {
 
     private RecoveryFiles() {}
 
-    static boolean isOfRecovery(String name) {
+    static boolean isRecoveryParameter(String name) {
         return OTHERS.contains(name) || TARGETS.contains(name);
     }
 
-    /** Makes or removes standby.signal; recovery.signal would end recovery by itself and always goes. Returns whether it did. */
+    /** Creates or removes standby.signal. Always removes recovery.signal, which lets a server promote itself. */
     public static boolean signal(Path dataDir, boolean standby) throws IOException {
         boolean changed = Files.deleteIfExists(dataDir.resolve("recovery.signal"));
         Path file = dataDir.resolve("standby.signal");
@@ -54,13 +53,13 @@ public final class RecoveryFiles {
         return changed;
     }
 
-    /** Takes these parameters out of postgresql.auto.conf, where they would win over ours. Returns whether there were any. */
+    /** Removes matching parameters from postgresql.auto.conf, which overrides ours. Returns whether it changed. */
     static boolean strip(Path dataDir, Predicate<String> ours) throws IOException {
         Path file = dataDir.resolve("postgresql.auto.conf");
         if (!Files.exists(file)) {
             return false;
         }
-        // An encoding in which all bytes pass unchanged.
+        // ISO-8859-1 preserves all bytes, whatever the file's real encoding is.
         List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
         List<String> kept =
                 lines.stream().filter(line -> !ours.test(nameIn(line))).toList();

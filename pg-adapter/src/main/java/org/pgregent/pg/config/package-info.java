@@ -1,2 +1,2 @@
-/** PostgreSQL's configuration files, users and connections. */
+/** PostgreSQL's configuration files, users and connections. Internal API. */
 package org.pgregent.pg.config;

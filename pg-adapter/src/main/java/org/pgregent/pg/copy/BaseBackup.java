@@ -19,53 +19,56 @@ import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.DataDirectoryMarkers.Phase;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.FolderNotes.Phase;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Copies another node's data folder over a replication connection. */
 public final class BaseBackup {
 
     private static final Logger LOG = LoggerFactory.getLogger(BaseBackup.class);
     private static final int TRIES = 2;
     private static final Duration BETWEEN_TRIES = Duration.ofSeconds(5);
-    private static final Duration ANSWER = Duration.ofSeconds(10);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final Pattern VERSION = Pattern.compile("\\(PostgreSQL\\) (\\d{1,4})");
     private static final Pattern PERCENT = Pattern.compile("\\((\\d+)%\\)");
 
     private final PgConfig config;
     private final Programs programs;
-    private final DataFolder folder;
+    private final DataDirectory dataDirectory;
     private final PgPass passwords;
     private final Connections connections;
 
     public BaseBackup(
-            PgConfig config, Programs programs, DataFolder folder, PgPass passwords, Connections connections) {
+            PgConfig config,
+            Programs programs,
+            DataDirectory dataDirectory,
+            PgPass passwords,
+            Connections connections) {
         this.config = config;
         this.programs = programs;
-        this.folder = folder;
+        this.dataDirectory = dataDirectory;
         this.passwords = passwords;
         this.connections = connections;
     }
 
-    /** @param options of the configuration */
     void run(List<String> options, Upstream source, Deadline deadline) throws PostgresException, InterruptedException {
         Path program = programs.find("pg_basebackup");
         int major = major(program, deadline);
         List<String> command = command(program, major, options, source);
         passwords.write(source);
-        Map<String, String> environment =
-                folder.programs().marked(passwords.environment(passwords.users().replication(), major));
+        Map<String, String> environment = dataDirectory
+                .orphanProcesses()
+                .marked(passwords.environment(passwords.users().replication(), major));
         for (int attempt = 1; ; attempt++) {
-            folder.beginFilling();
-            folder.expectTablespaces(tablespaces(options, source, deadline));
-            LOG.info("copying the data of {} ({}:{})", source.name(), source.host(), source.port());
+            dataDirectory.beginFilling();
+            dataDirectory.expectTablespaces(tablespaces(options, source, deadline));
+            LOG.info("Running pg_basebackup from {} ({}:{})", source.name(), source.host(), source.port());
             try {
-                folder.fillBy(Phase.COPYING, () -> Commands.run(command, environment, deadline, new Progress())
+                dataDirectory.fillBy(Phase.COPYING, () -> Commands.run(command, environment, deadline, new Progress())
                         .orThrow());
                 return;
             } catch (PostgresException e) {
@@ -79,11 +82,11 @@ public final class BaseBackup {
         }
     }
 
-    /** Where pg_basebackup is going to put them. A source that does not tell is copied all the same. */
+    /** Returns the directories in which pg_basebackup will create tablespaces; empty if the query fails. */
     private List<Path> tablespaces(List<String> options, Upstream source, Deadline deadline) {
         List<Path> targets = new ArrayList<>();
         try (Connection connection =
-                        connections.remote(source, passwords.usersElsewhere().rewind(), deadline.atMost(ANSWER));
+                        connections.remote(source, passwords.remoteUsers().rewind(), deadline.atMost(QUERY_TIMEOUT));
                 Statement statement = connection.createStatement();
                 ResultSet rows = statement.executeQuery(
                         "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname !~ '^pg_'")) {
@@ -97,15 +100,15 @@ public final class BaseBackup {
                         .orElse(there)));
             }
         } catch (SQLException e) {
-            LOG.info("cannot ask {} for its tablespaces: {}", source.name(), Connections.oneLine(e));
+            LOG.info("Cannot query the tablespaces of {}; cloning anyway: {}", source.name(), Connections.oneLine(e));
         }
         return targets;
     }
 
-    /** There is no data folder yet that could tell, and libpq refuses what it does not know. */
+    /** Returns pg_basebackup's major version, which decides the connection keywords that its libpq accepts. */
     private static int major(Path program, Deadline deadline) throws PostgresException, InterruptedException {
-        Commands.Result said = Commands.run(List.of(program.toString(), "--version"), Commands.IN_ENGLISH, deadline);
-        Matcher version = VERSION.matcher(said.orThrow().lastWords());
+        Commands.Result result = Commands.run(List.of(program.toString(), "--version"), Commands.C_LOCALE, deadline);
+        Matcher version = VERSION.matcher(result.orThrow().outputTail());
         return version.find() ? Integer.parseInt(version.group(1)) : PgVersions.OLDEST;
     }
 
@@ -115,12 +118,13 @@ public final class BaseBackup {
         command.add("--dbname="
                 + ConnInfo.of(
                         source,
-                        passwords.usersElsewhere().replication(),
-                        // With the member's own name, the copy would confirm synchronous commits.
+                        passwords.remoteUsers().replication(),
+                        // Do not use the member's name, or the primary would take pg_basebackup for a synchronous
+                        // standby.
                         "pg_basebackup for " + config.name().value(),
                         Optional.empty(),
                         major));
-        // A spread checkpoint on an idle source lets the copy begin only minutes later.
+        // Default to a fast checkpoint: a spread one delays the backup by minutes, even if the source is idle.
         if (options.stream().noneMatch(option -> option.startsWith("checkpoint"))) {
             command.add("--checkpoint=fast");
         }
@@ -128,7 +132,6 @@ public final class BaseBackup {
         return command;
     }
 
-    /** Logs every tenth of the way. */
     private static final class Progress implements java.util.function.Consumer<String> {
 
         private int logged;

@@ -17,15 +17,15 @@ import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.RecoveryFiles;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Mark;
+import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Recovers a crashed data folder in single-user mode, in which no client can connect. */
+/** Runs crash recovery in single-user mode, so that no client can connect. */
 public final class CrashRecovery {
 
     private static final Logger LOG = LoggerFactory.getLogger(CrashRecovery.class);
@@ -35,14 +35,14 @@ public final class CrashRecovery {
     private final Path dataDir;
     private final PgConfigFiles files;
     private final ControlData controlData;
-    private final Mark ownCheckpoint;
+    private final MarkerFile ownCheckpoint;
 
     public CrashRecovery(Programs programs, Path dataDir, Path stateDir, PgConfigFiles files, ControlData controlData) {
         this.programs = programs;
         this.dataDir = dataDir;
         this.files = files;
         this.controlData = controlData;
-        this.ownCheckpoint = new Mark(stateDir.resolve("own-checkpoint"), dataDir);
+        this.ownCheckpoint = new MarkerFile(stateDir.resolve("own-checkpoint"), dataDir);
     }
 
     public void run(Deadline deadline) throws PostgresException, InterruptedException {
@@ -52,39 +52,44 @@ public final class CrashRecovery {
             return;
         }
         if (isBaseBackup()) {
-            // A copy or a rewound folder: what it lacks to be consistent is in the WAL of where it came from, so it can
-            // only go on as a standby. (Before PostgreSQL 15 it may also be a primary that crashed in an exclusive
-            // backup.)
-            LOG.info("no single-user recovery of {}, it has a backup_label: it goes on as a standby", dataDir);
+            // After a base backup or pg_rewind, the WAL needed for consistency is on the source, so only a standby can
+            // start. (Before PostgreSQL 15 this may also be a primary that crashed in an exclusive backup.)
+            LOG.info(
+                    "Skipping single-user recovery of {}: it has a backup_label, so it will start as a standby",
+                    dataDir);
             signal(true);
             return;
         }
-        LOG.info("recovering {} in single-user mode, it was '{}'", dataDir, control.state());
+        LOG.info("Recovering {} in single-user mode; its pg_control state is '{}'", dataDir, control.state());
         boolean standby = Files.exists(dataDir.resolve("standby.signal"));
-        // With a standby signal single-user mode would refuse to start.
+        // Single-user mode refuses to start if standby.signal exists.
         signal(false);
         try {
-            Commands.run(command(parameters(listing)), Commands.IN_ENGLISH, deadline)
+            Commands.run(command(parameters(listing)), Commands.C_LOCALE, deadline)
                     .orThrow();
         } finally {
             if (standby) {
-                // Otherwise this folder would be taken for a former primary's: if pg_rewind fails next, the agent would
-                // wait for a person.
+                // Recreate standby.signal. Otherwise the agent would take this standby for a former primary, and
+                // might wait for an operator if a later pg_rewind fails.
                 signal(true);
             }
         }
         Control after = controlData.read(deadline);
         if (!after.cleanlyShutDown()) {
-            throw new PostgresException("single-user recovery ended and left the folder '" + after.state() + "'");
+            throw new PostgresException(
+                    "single-user recovery did not shut down cleanly: the pg_control state is '" + after.state() + "'");
         }
     }
 
-    /** Records the checkpoint of {@link #run}, which makes this node diverge if another one is promoted before it. */
-    public void noteCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
+    /**
+     * Records the LSN of the checkpoint that crash recovery wrote. If another node is promoted at a lower LSN, this
+     * checkpoint may be the only diverging WAL, and the agent must not delete the data directory because of it.
+     */
+    public void recordCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
         ownCheckpoint.write(controlData.read(deadline).checkpoint().toString());
     }
 
-    /** Whether the noted checkpoint is still the latest one. A standby that has diverged replays no later one. */
+    /** Whether no checkpoint has followed the one from crash recovery. A diverged standby never replays one. */
     public boolean endsWithOwnCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
         return ownCheckpoint.isSet()
                 && ownCheckpoint.has(controlData.read(deadline).checkpoint().toString());
@@ -96,8 +101,9 @@ public final class CrashRecovery {
     }
 
     /**
-     * The parameters with which the WAL was written, whatever is configured by now. With a lower wal_level or fewer slots,
-     * PostgreSQL refuses to load the replication slots. With another wal_log_hints, pg_control would mislead pg_rewind.
+     * Returns the parameters that the WAL was written with, regardless of the current configuration. With a lower
+     * wal_level or fewer slots, PostgreSQL refuses to load the replication slots. With a different wal_log_hints,
+     * pg_control would mislead pg_rewind.
      */
     private Map<String, String> parameters(ControlData.Listing listing) throws PostgresException {
         Map<String, String> parameters = new TreeMap<>();
@@ -107,15 +113,15 @@ public final class CrashRecovery {
         for (String name : List.of("wal_level", "wal_log_hints", "track_commit_timestamp")) {
             parameters.put(name, listing.get(name + " setting"));
         }
-        // pg_control lacks this one. It also limits the replication origins, so the number of slots alone may be too
-        // low.
+        // max_replication_slots is not in pg_control, so use the configured value or the number of slots, whichever is
+        // higher. The number of slots alone may be too low, because the parameter also limits replication origins.
         long configured = files.value("max_replication_slots")
                 .flatMap(value -> Conversions.integer(value, ""))
                 .orElse(DEFAULT_SLOTS);
         try (Stream<Path> slots = Files.list(dataDir.resolve("pg_replslot"))) {
             parameters.put("max_replication_slots", Long.toString(Math.max(configured, slots.count())));
         } catch (IOException e) {
-            throw new PostgresException("cannot count the replication slots: " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot count the replication slots: " + DataDirectory.reason(e), e);
         }
         return parameters;
     }
@@ -124,7 +130,7 @@ public final class CrashRecovery {
         try {
             RecoveryFiles.signal(dataDir, standby);
         } catch (IOException e) {
-            throw new PostgresException("cannot change the standby signal: " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot create or remove standby.signal: " + DataDirectory.reason(e), e);
         }
     }
 
@@ -135,10 +141,10 @@ public final class CrashRecovery {
             command.add("--config-file=" + files.conf());
         }
         command.addAll(Gucs.arguments(controlled));
-        // The checkpoint at its end would remove archived WAL, and pg_rewind needs that back to where histories parted.
-        boolean bySize = PgVersions.WAL_KEEP_SIZE.isIn(PgVersions.ofFolder(dataDir));
+        // Keep all WAL: the final checkpoint would otherwise remove segments that pg_rewind needs.
+        boolean bySize = PgVersions.WAL_KEEP_SIZE.isIn(PgVersions.ofDataDirectory(dataDir));
         command.add((bySize ? "--wal_keep_size=" : "--wal_keep_segments=") + Integer.MAX_VALUE);
-        // Files of WAL stay marked as ready: they are archived before a rewind, or by the server that starts next.
+        // A failing archive_command keeps the WAL segments marked .ready, so that they can be archived later.
         command.addAll(List.of("--archive_mode=on", "--archive_command=false", "template1"));
         return command;
     }

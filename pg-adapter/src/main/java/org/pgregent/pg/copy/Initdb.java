@@ -13,14 +13,13 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Makes a data folder that other members can replicate from. */
 public final class Initdb {
 
     private static final Logger LOG = LoggerFactory.getLogger(Initdb.class);
@@ -35,24 +34,23 @@ public final class Initdb {
         this.passwords = passwords;
     }
 
-    /** So that nothing is touched where it is missing. */
+    /** Throws if initdb is not installed, so that a bootstrap fails before it modifies the data directory. */
     void requireProgram() throws PostgresException {
         programs.find("initdb");
     }
 
-    /** The folder must be empty. */
     void run(Map<String, String> environment, Deadline deadline) throws PostgresException, InterruptedException {
         Path initdb = programs.find("initdb");
-        Path passwordFile = config.folders().stateDir().resolve("initdb.pw");
+        Path passwordFile = config.directories().stateDir().resolve("initdb.pw");
         try {
             List<String> command = command(initdb, passwordFile);
-            LOG.info("creating a new data folder {}", config.dataDir());
-            // The locale of the new databases comes from the environment, so that is left as it is.
+            LOG.info("Running initdb to create the data directory {}", config.dataDir());
+            // Do not force an English locale here: initdb takes the locale of the databases from the environment.
             Commands.run(command, environment, deadline).orThrow();
             admitMembers();
         } catch (IOException e) {
             throw new PostgresException(
-                    "cannot make the data folder " + config.dataDir() + ": " + DataFolder.reason(e), e);
+                    "cannot create the data directory " + config.dataDir() + ": " + DataDirectory.reason(e), e);
         } finally {
             delete(passwordFile);
         }
@@ -73,8 +71,8 @@ public final class Initdb {
     }
 
     /**
-     * initdb by itself would trust all local users; the configuration can still ask for that. Its line for the socket comes
-     * before the user's own: by "peer" it admits only the user of this process.
+     * Returns initdb's --auth options unless the user set some; by default, initdb would trust all local users. The
+     * Unix socket gets "peer" if the superuser is named like the agent's OS user. Everything else gets scram-sha-256.
      */
     private List<String> authentication() {
         boolean chosen = config.bootstrap().initdb().stream().anyMatch(option -> option.startsWith("auth"));
@@ -84,7 +82,7 @@ public final class Initdb {
                 : List.of("--auth-local=" + (peer ? "peer" : "scram-sha-256"), "--auth-host=scram-sha-256");
     }
 
-    /** A list of the user's own is appended, or replaces the file when the server is started first; otherwise a safe one is written. */
+    /** Sets up pg_hba.conf, unless {@code postgresql.pg_hba} will replace the file at the first start. */
     private void admitMembers() throws IOException, PostgresException {
         Path file = config.dataDir().resolve("pg_hba.conf");
         if (!config.pgHba().isEmpty()) {
@@ -97,19 +95,19 @@ public final class Initdb {
         }
         if (passwords.users().superuser().password().isEmpty()) {
             LOG.warn(
-                    "postgresql.authentication.superuser has no password: {} stays as initdb made it, and admits no"
+                    "postgresql.authentication.superuser has no password: {} keeps the rules from initdb, which admit no"
                             + " other node",
                     file);
             return;
         }
-        int major = PgVersions.ofFolder(config.dataDir());
+        int major = PgVersions.ofDataDirectory(config.dataDir());
         AtomicFiles.write(
                 file,
                 String.join("\n", safeHba(passwords.users(), major)) + "\n",
                 AtomicFiles.modeIn(config.dataDir()));
     }
 
-    /** Passwords everywhere; the replication user from everywhere, because the addresses of future members are not known. */
+    /** Returns rules that always require a password. They allow any address, since future members are unknown. */
     public static List<String> safeHba(PgConfig.Authentication users, int major) {
         String method = PgVersions.SCRAM_BY_DEFAULT.isIn(major) ? "scram-sha-256" : "md5";
         String replication = '"' + users.replication().username().replace("\"", "\"\"") + '"';
@@ -126,7 +124,7 @@ public final class Initdb {
             Files.deleteIfExists(passwordFile);
         } catch (IOException e) {
             throw new PostgresException(
-                    "delete " + passwordFile + " by hand, it holds a password: " + e.getMessage(), e);
+                    "delete " + passwordFile + " manually, because it contains a password: " + e.getMessage(), e);
         }
     }
 }

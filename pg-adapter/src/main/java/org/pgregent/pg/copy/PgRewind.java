@@ -29,14 +29,14 @@ import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Takes a folder back to where the leader's history and its own parted. */
+/** Runs pg_rewind to take the data directory back to the point where it diverged from the leader. */
 public final class PgRewind {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgRewind.class);
@@ -45,7 +45,7 @@ public final class PgRewind {
     /** With --progress, pg_rewind prints this before it changes the first file. */
     private static final String BEGINS_TO_COPY = "need to copy";
 
-    /** The leader's files and their sizes, without temporary files. This takes only the privileges that pg_rewind needs itself. */
+    /** Lists the leader's files and their sizes. The query needs only the privileges that pg_rewind needs. */
     private static final String FILES = """
             WITH RECURSIVE files (path, size, isdir) AS (
                 SELECT '.', 0::bigint, true
@@ -59,49 +59,46 @@ public final class PgRewind {
             """;
 
     private final PgConfig config;
-    private final DataFolder folder;
+    private final DataDirectory dataDirectory;
     private final Programs programs;
     private final PgConfigFiles files;
     private final PgPass passwords;
     private final Connections connections;
-    private final ReadyWal readyWal;
+    private final PendingWalArchiver walArchiver;
 
     public PgRewind(
             PgConfig config,
-            DataFolder folder,
+            DataDirectory dataDirectory,
             Programs programs,
             PgConfigFiles files,
             PgPass passwords,
             Connections connections) {
         this.config = config;
-        this.folder = folder;
+        this.dataDirectory = dataDirectory;
         this.programs = programs;
         this.files = files;
         this.passwords = passwords;
         this.connections = connections;
-        this.readyWal = new ReadyWal(programs, config.dataDir(), files.conf());
+        this.walArchiver = new PendingWalArchiver(programs, config.dataDir(), files.conf());
     }
 
-    /**
-     * The folder must be stopped. What it had of configuration it has again afterwards, for pg_rewind copies the source's.
-     *
-     * @param options of the configuration
-     */
+    /** Runs pg_rewind on the stopped server, then restores the configuration files that pg_rewind overwrote. */
     void run(List<String> options, Upstream leader, Deadline deadline) throws PostgresException, InterruptedException {
-        int major = PgVersions.ofFolder(config.dataDir());
+        int major = PgVersions.ofDataDirectory(config.dataDir());
         passwords.write(leader);
         awaitCheckpoint(leader, deadline);
-        boolean damaged = folder.isHalfRewound();
+        boolean damaged = dataDirectory.isHalfRewound();
         if (!damaged) {
             requireSpace(leader, deadline);
         }
-        Map<Path, byte[]> own = files.copies().contents();
-        Map<String, String> environment = new HashMap<>(folder.programs().marked(passwords.environment(user(), major)));
-        environment.putAll(Commands.IN_ENGLISH);
+        Map<Path, byte[]> own = files.backups().contents();
+        Map<String, String> environment =
+                new HashMap<>(dataDirectory.orphanProcesses().marked(passwords.environment(user(), major)));
+        environment.putAll(Commands.C_LOCALE);
         List<String> command = command(leader, major);
         options.forEach(option -> command.add("--" + option));
-        LOG.info("rewinding {} to the history of {}", config.dataDir(), leader.name());
-        folder.beginRewinding();
+        LOG.info("Running pg_rewind on {} with {} as the source", config.dataDir(), leader.name());
+        dataDirectory.beginRewinding();
         AtomicBoolean copying = new AtomicBoolean();
         try {
             Commands.Result result;
@@ -112,13 +109,13 @@ public final class PgRewind {
                         deadline,
                         line -> copying.compareAndSet(false, line.contains(BEGINS_TO_COPY)));
                 LOG.info("pg_rewind exit code={}", result.exitCode());
-                LOG.info("pg_rewind: {}", result.lastWords());
+                LOG.info("pg_rewind: {}", result.outputTail());
             } finally {
-                files.copies().restore(own);
+                files.backups().restore(own);
             }
             damaged |= copying.get() || result.exitCode() != 1;
             if (result.isSuccess() || !damaged) {
-                folder.rewound();
+                dataDirectory.rewound();
             }
             result.orThrow();
         } catch (PostgresException e) {
@@ -132,8 +129,8 @@ public final class PgRewind {
     }
 
     /**
-     * pg_rewind copies the leader's new files, including all its WAL, before it removes any. If the disk fills up meanwhile, the data
-     * directory is lost.
+     * Checks the free disk space. pg_rewind copies the leader's new files, including all its WAL, before it removes
+     * any. If the disk fills up meanwhile, the data directory is lost.
      */
     private void requireSpace(Upstream leader, Deadline deadline) throws PostgresException {
         try {
@@ -149,7 +146,7 @@ public final class PgRewind {
                 long free = disk.getKey().getUsableSpace();
                 if (disk.getValue() > free) {
                     throw new PostgresException(
-                            "pg_rewind needs %d MB on %s, but only %d MB are free. It was not run; make room there"
+                            "pg_rewind needs %d MB on %s, but only %d MB are free. It was not run; free up disk space"
                                     .formatted((disk.getValue() >> 20) + 1, disk.getKey(), free >> 20));
                 }
             }
@@ -158,7 +155,7 @@ public final class PgRewind {
         }
     }
 
-    /** By how many bytes the leader's files are larger than this node's, for each directory. */
+    /** Returns, for each directory, by how many bytes the leader's files exceed the local ones. */
     private Map<Path, Long> growth(Upstream leader, Deadline deadline) throws SQLException {
         Map<Path, Long> growth = new HashMap<>();
         try (Connection connection = connections.remote(leader, user(), deadline);
@@ -178,35 +175,35 @@ public final class PgRewind {
     }
 
     /**
-     * Before {@link #run}, by the settings of the server that wrote the WAL. Not for a half rewound folder: its WAL may be of
-     * either node, and not whole.
+     * Archives pending WAL before {@link #run}, with the settings of the server that wrote it. Do not call this after
+     * an interrupted rewind: the WAL may then be incomplete or come from either node.
      */
     public void archive(Deadline deadline) throws InterruptedException {
-        readyWal.archive(deadline);
+        walArchiver.archive(deadline);
     }
 
-    /** Where no rewind is needed, WAL that is not archived would be lost to the archive too. */
+    /** Archives a former primary's pending WAL, which it would lose when it follows the leader without a rewind. */
     public void archiveBeforeFollowing(PgConfigFiles.RunAs role, ControlData controlData)
             throws PostgresException, InterruptedException {
         if (role.upstream().isPresent()) {
-            readyWal.archiveOfFormerPrimary(controlData);
+            walArchiver.archiveOfFormerPrimary(controlData);
         }
     }
 
     /**
-     * A folder whose rewinding was interrupted must not be started: readers would see a mixture, and recovery may fail or, worse,
-     * not. pg_rewind may be run again on it, for what tells it where to begin is written last; once that is written, all that is
-     * missing is the disk's word.
+     * Throws if pg_rewind was interrupted: a server started now would mix both nodes' data, possibly without any error.
+     * pg_rewind can be run again, because it updates pg_control last. If it had already updated pg_control, only its
+     * final fsync is missing, so this method runs the fsync instead of throwing.
      */
-    public void requireWhole(ControlData controlData, Deadline deadline)
+    public void requireNoInterruptedRewind(ControlData controlData, Deadline deadline)
             throws PostgresException, InterruptedException {
-        if (!folder.isHalfRewound()) {
+        if (!dataDirectory.isHalfRewound()) {
             return;
         }
         if (!controlData.read(deadline).state().equals("in archive recovery")) {
             throw new PostgresException("pg_rewind was interrupted in " + config.dataDir()
-                    + ", which is not started like this: it is rewound again when there is a leader; or reinitialise this node. If a backup was"
-                    + " restored here since, delete " + folder.rewindingNote());
+                    + ", so PostgreSQL cannot be started. pg_rewind runs again when there is a leader; alternatively, reinit this node. If a backup was"
+                    + " restored here since, delete " + dataDirectory.rewindMarker());
         }
         Commands.run(
                         List.of(
@@ -217,14 +214,13 @@ public final class PgRewind {
                         Map.of(),
                         deadline)
                 .orThrow();
-        folder.rewound();
+        dataDirectory.rewound();
     }
 
-    /** Rewinds, and leaves the configuration files of a standby of this leader. */
     public void toStandbyOf(PostgresSettings settings, Upstream leader, Deadline deadline)
             throws PostgresException, InterruptedException {
         PgConfigFiles.RunAs standby = PgConfigFiles.RunAs.standbyOf(Optional.of(leader));
-        // Only a standby's file has the restore_command, by which pg_rewind gets WAL that this node has no more.
+        // Write the standby configuration first: pg_rewind uses its restore_command to fetch missing WAL.
         files.prepare(settings, standby, deadline);
         run(settings.options(Program.REWIND), leader, deadline);
         files.write(settings, standby, deadline);
@@ -238,7 +234,7 @@ public final class PgRewind {
                 "--progress",
                 "--source-server",
                 ConnInfo.of(leader, user(), config.name().value(), Optional.empty(), major)));
-        boolean configElsewhere = !config.folders().configDir().equals(config.dataDir());
+        boolean configElsewhere = !config.directories().configDir().equals(config.dataDir());
         boolean knowsConfigFile = PgVersions.REWIND_CONFIG_FILE.isIn(major);
         boolean restores = files.value("restore_command").isPresent() && PgVersions.REWIND_RESTORES_WAL.isIn(major);
         if (restores && (!configElsewhere || knowsConfigFile)) {
@@ -251,12 +247,12 @@ public final class PgRewind {
     }
 
     private Credentials user() {
-        return passwords.usersElsewhere().rewind();
+        return passwords.remoteUsers().rewind();
     }
 
     /**
-     * Until the first checkpoint after a promotion the leader's pg_control names the old timeline, and pg_rewind believes that
-     * nothing has parted. A superuser asks for the checkpoint, another waits for it.
+     * Waits for the leader's first checkpoint after its promotion. Until then its pg_control has the old timeline, and
+     * pg_rewind would see no divergence. If the rewind user is a superuser, it requests the checkpoint.
      */
     private void awaitCheckpoint(Upstream leader, Deadline deadline) throws PostgresException, InterruptedException {
         while (!hasCheckpoint(leader, deadline)) {
@@ -283,7 +279,7 @@ public final class PgRewind {
             return done;
         } catch (SQLException e) {
             throw Connections.failure(
-                    "cannot ask " + leader.name() + " as user " + user().username() + " for its last checkpoint", e);
+                    "cannot query " + leader.name() + " as user " + user().username() + " for its last checkpoint", e);
         }
     }
 }

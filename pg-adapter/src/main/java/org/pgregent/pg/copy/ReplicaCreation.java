@@ -13,39 +13,36 @@ import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.DataDirectoryMarkers.Phase;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.FolderNotes.Phase;
 import org.pgregent.pg.process.UserCommand;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Fills the data folder with a copy of the cluster's data, by the first of the configured ways that succeeds. */
+/** Creates the data directory of a standby with the first of {@code create_replica_methods} that succeeds. */
 public final class ReplicaCreation {
 
     private static final Logger LOG = LoggerFactory.getLogger(ReplicaCreation.class);
 
     private final PgConfig config;
-    private final DataFolder folder;
+    private final DataDirectory dataDirectory;
     private final BaseBackup baseBackup;
     private final PgPass passwords;
 
-    public ReplicaCreation(PgConfig config, DataFolder folder, BaseBackup baseBackup, PgPass passwords) {
+    public ReplicaCreation(PgConfig config, DataDirectory dataDirectory, BaseBackup baseBackup, PgPass passwords) {
         this.config = config;
-        this.folder = folder;
+        this.dataDirectory = dataDirectory;
         this.baseBackup = baseBackup;
         this.passwords = passwords;
     }
 
-    /**
-     * @param source the member to copy from; without one only methods are tried that need none
-     * @throws PostgresException if none succeeded
-     */
+    /** Tries each replica creation method in turn. Without a {@code source}, skips the methods that need one. */
     public void run(PostgresSettings settings, Optional<Upstream> source, Deadline deadline)
             throws PostgresException, InterruptedException {
         List<String> failures = new ArrayList<>();
         for (ReplicaMethod method : ReplicaMethod.of(settings.dynamic())) {
-            if (source.isEmpty() && !method.needsNobody()) {
+            if (source.isEmpty() && !method.needsNoSource()) {
                 continue;
             }
             try {
@@ -63,7 +60,7 @@ public final class ReplicaCreation {
         }
         throw new PostgresException(
                 failures.isEmpty()
-                        ? "none of postgresql.create_replica_methods can do without a member to copy from"
+                        ? "none of postgresql.create_replica_methods works without a member to clone from"
                         : String.join("; ", failures));
     }
 
@@ -72,22 +69,22 @@ public final class ReplicaCreation {
         if (source.isPresent()) {
             passwords.write(source.get());
         }
-        folder.leaveToCommand(method.keepsData());
-        List<String> command = new ArrayList<>(UserCommand.words(method.command()));
+        dataDirectory.prepareForCommand(method.keepsData());
+        List<String> command = new ArrayList<>(UserCommand.splitArguments(method.command()));
         command.addAll(method.arguments(
                 config.scope(),
                 config.dataDir().toString(),
                 source.map(this::connection).orElse("")));
-        LOG.info("creating a replica by {}", method.name());
-        folder.fillBy(Phase.COPYING, () -> {
-            Map<String, String> environment = folder.programs().marked(passwords.forScripts());
+        LOG.info("Creating a replica using method {}", method.name());
+        dataDirectory.fillBy(Phase.COPYING, () -> {
+            Map<String, String> environment = dataDirectory.orphanProcesses().marked(passwords.forScripts());
             Commands.run(command, environment, deadline, line -> LOG.info("{}: {}", method.name(), line))
                     .orThrow();
-            folder.requireFilled(method.name());
+            dataDirectory.requireFilled(method.name());
         });
     }
 
-    /** As short as Patroni has it: scripts take it apart. */
+    /** Returns the connection string in Patroni's short form, because scripts parse it. */
     private String connection(Upstream source) {
         return ConnInfo.forScripts(source.database(), passwords.users().replication(), source.host(), source.port());
     }

@@ -18,15 +18,12 @@ import org.postgresql.core.Utils;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * The users the agent needs beside the superuser, made in single-user mode: no client may connect to the new cluster before it
- * has a leader.
- */
+/** Creates the replication and rewind users in single-user mode: no client may connect before there is a leader. */
 public final class Users {
 
     private static final Logger LOG = LoggerFactory.getLogger(Users.class);
 
-    /** What pg_rewind calls; https://www.postgresql.org/docs/current/app-pgrewind.html#id-1.9.5.8.8 */
+    /** The functions that pg_rewind calls on the source server; see the notes in the pg_rewind manual page. */
     private static final List<String> REWIND_FUNCTIONS = List.of(
             "pg_ls_dir(text, boolean, boolean)",
             "pg_stat_file(text, boolean)",
@@ -39,7 +36,6 @@ public final class Users {
     private final PgPass passwords;
     private final Path conf;
 
-    /** @param conf the server's configuration file, once there is one */
     public Users(PgConfig config, Programs programs, LocalSql sql, PgPass passwords, Path conf) {
         this.config = config;
         this.programs = programs;
@@ -48,7 +44,7 @@ public final class Users {
         this.conf = conf;
     }
 
-    /** On a running server, whose data came with another one. */
+    /** Sets the configured superuser password on the running server, since restored data may have a different one. */
     void setSuperuserPassword(Deadline deadline) throws PostgresException, InterruptedException {
         Credentials superuser = passwords.users().superuser();
         if (superuser.password().isEmpty()) {
@@ -57,7 +53,7 @@ public final class Users {
         String change = "ALTER ROLE " + identifier(superuser.username()) + " PASSWORD "
                 + literal(superuser.username(), superuser.password().get());
         sql.run("setting the superuser's password", deadline, statement -> {
-            // Passwords must not reach the server's log, whatever it is told to write there.
+            // Keep the password out of the server log, whatever logging is configured.
             statement.execute("SET log_statement = none");
             statement.execute("SET log_min_duration_statement = -1");
             statement.execute("SET log_min_error_statement = panic");
@@ -66,20 +62,20 @@ public final class Users {
         });
     }
 
-    /** Those that post_bootstrap or a backup made already get these rights and passwords. The server must be stopped. */
+    /** Creates the users, or updates their privileges and passwords if they exist. The server must be stopped. */
     void create(Deadline deadline) throws PostgresException, InterruptedException {
         List<String> statements = statements();
         if (statements.isEmpty()) {
             return;
         }
         List<String> command = command();
-        // Its output is the log: it goes nowhere, only whether it came to its end counts.
+        // The output is the server log and is discarded; only the exit status matters.
         Commands.Result result =
-                Commands.run(command, Commands.IN_ENGLISH, String.join("\n", statements) + "\n", deadline, line -> {});
+                Commands.run(command, Commands.C_LOCALE, String.join("\n", statements) + "\n", deadline, line -> {});
         if (!result.isSuccess()) {
-            throw new PostgresException("the users could not be created: " + result.lastWords());
+            throw new PostgresException("the users could not be created: " + result.outputTail());
         }
-        LOG.info("users created: {} statements", statements.size());
+        LOG.info("Created the replication and rewind users as configured ({} SQL statements)", statements.size());
     }
 
     public List<String> command() throws PostgresException {
@@ -88,11 +84,11 @@ public final class Users {
                 "--single",
                 "-D",
                 config.dataDir().toString()));
-        // What came with a backup, or from pg_createcluster, may have no file of that kind in the data folder.
+        // Pass postgresql.conf only if it exists: a data directory from a backup or pg_createcluster may have none.
         if (Files.exists(conf)) {
             command.add("--config-file=" + conf);
         }
-        // Passwords must not reach the server's log, whatever it is told to write there.
+        // Keep the passwords out of the server log, whatever logging is configured.
         command.addAll(List.of(
                 "--log_statement=none",
                 "--log_min_duration_statement=-1",
@@ -143,15 +139,15 @@ public final class Users {
         try {
             return "'" + Utils.escapeLiteral(null, oneLine(user, secret), true) + "'";
         } catch (SQLException e) {
-            // The cause would carry the secret.
-            throw new PostgresException("the password of user '" + user + "' cannot be used: it holds a zero byte");
+            // The cause is omitted, because it could contain the password.
+            throw new PostgresException("the password of user '" + user + "' cannot be used: it contains a zero byte");
         }
     }
 
-    /** In single-user mode a line is a statement. */
+    /** Rejects line breaks, because a newline terminates the statement in single-user mode. */
     private static String oneLine(String user, String text) throws PostgresException {
         if (text.indexOf('\n') >= 0 || text.indexOf('\r') >= 0) {
-            throw new PostgresException("name and password of user '" + user + "' must be of one line");
+            throw new PostgresException("name and password of user '" + user + "' must not contain line breaks");
         }
         return text;
     }

@@ -1,2 +1,2 @@
-/** A data folder's content: initdb, pg_basebackup, pg_rewind, and users' own ways to make a copy. */
+/** Creates and repairs the data directory: bootstrap, clone, pg_rewind. Internal API. */
 package org.pgregent.pg.copy;

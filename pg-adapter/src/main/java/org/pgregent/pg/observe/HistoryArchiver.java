@@ -15,21 +15,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Archives the history files of skipped timelines, in the background. A recovery from the archive looks for one timeline after the other, and
- * would end before a gap. Example: this primary went from timeline 1 to 4. Its own 00000004.history comes first, then 3, then 2: so at no time
- * the archive leads to a timeline that does not exist.
- *
- * <p>PostgreSQL's own archiver does not do it, because it would try for ever if the archive has another file of that name.
+ * Archives the dummy history files of the timeline IDs that a promotion skipped, because archive recovery stops looking
+ * for newer timelines at the first missing file. After a jump from timeline 1 to 4, the files are archived in the order
+ * 4, 3, 2, so that recovery never takes a dummy for the latest timeline. The agent does this itself, because
+ * PostgreSQL's archiver would retry forever if the archive had a different file of the same name.
  */
 public final class HistoryArchiver implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(HistoryArchiver.class);
     private static final Duration PAUSE = Duration.ofSeconds(2);
-    private static final Duration PATIENCE = Duration.ofHours(1);
-    private static final Duration ANSWER = Duration.ofSeconds(10);
-    private static final Duration ONE_FILE = Duration.ofMinutes(1);
+    private static final Duration RETRY_TIMEOUT = Duration.ofHours(1);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration FILE_TIMEOUT = Duration.ofMinutes(1);
 
-    /** The columns of the question, with a line break between them; empty on a standby, or without an archive. */
+    /** Selects the timeline, archive_command and restore_command. Returns no row on a standby or without archiving. */
     private static final String SETTINGS = "SELECT concat_ws(E'\\n', (pg_control_checkpoint()).timeline_id,"
             + " current_setting('archive_command'), current_setting('restore_command'))"
             + " WHERE NOT pg_is_in_recovery() AND current_setting('archive_mode') <> 'off'"
@@ -46,7 +45,7 @@ public final class HistoryArchiver implements AutoCloseable {
         this.sql = sql;
     }
 
-    /** After a promotion, and when an agent begins: the one before may have died in between. */
+    /** Starts archiving in the background: after a promotion, and at agent startup to finish interrupted work. */
     public synchronized void start() {
         close();
         Thread next = new Thread(this::run, "archiving history files");
@@ -61,24 +60,25 @@ public final class HistoryArchiver implements AutoCloseable {
     }
 
     private void run() {
-        Deadline deadline = Deadline.in(PATIENCE);
+        Deadline deadline = Deadline.in(RETRY_TIMEOUT);
         try {
             while (!archive() && !deadline.hasPassed()) {
                 deadline.pause(PAUSE);
             }
         } catch (InterruptedException e) {
-            LOG.debug("history files are not archived any more", e);
+            LOG.debug("Archiving of timeline history files was interrupted", e);
         }
     }
 
-    /** Whether there is nothing more to do. */
+    /** Tries once to archive the dummy history files. Returns false if the caller should try again. */
     private boolean archive() throws InterruptedException {
         try {
             List<String> names = skipped.notArchived();
             if (names.isEmpty()) {
                 return true;
             }
-            String answer = sql.run("reading archive_command", Deadline.in(ANSWER), s -> LocalSql.text(s, SETTINGS));
+            String answer =
+                    sql.run("reading archive_command", Deadline.in(QUERY_TIMEOUT), s -> LocalSql.text(s, SETTINGS));
             if (answer == null) {
                 return true;
             }
@@ -88,7 +88,7 @@ public final class HistoryArchiver implements AutoCloseable {
                 return false;
             }
             for (String name : names) {
-                if (!isThere(name, settings[2]) && !run(settings[1], name, "pg_wal/" + name)) {
+                if (!isInArchive(name, settings[2]) && !run(settings[1], name, "pg_wal/" + name)) {
                     LOG.warn(
                             "archive_command failed for {}. If the archive lacks this file, a recovery from it needs"
                                     + " recovery_target_timeline = '{}' to reach the present timeline",
@@ -100,17 +100,17 @@ public final class HistoryArchiver implements AutoCloseable {
             }
             return true;
         } catch (IOException | PostgresException e) {
-            LOG.debug("history files cannot be archived now", e);
+            LOG.debug("Could not archive the timeline history files", e);
             return false;
         }
     }
 
-    /** By restore_command; an archive_command may write over what is there. */
-    private boolean isThere(String name, String restoreCommand)
+    /** Checks with restore_command whether the archive has the file, because archive_command might overwrite it. */
+    private boolean isInArchive(String name, String restoreCommand)
             throws IOException, PostgresException, InterruptedException {
         String copy = "pg_wal/" + name + ".asked";
         try {
-            // The oldest file to keep, for commands that clean up.
+            // %r is the oldest WAL file to keep. Pass the first segment, so that the command deletes nothing.
             return !restoreCommand.isBlank()
                     && run(restoreCommand.replace("%r", "000000010000000000000001"), name, copy);
         } finally {
@@ -123,7 +123,7 @@ public final class HistoryArchiver implements AutoCloseable {
         return Commands.run(
                         List.of("sh", "-c", "cd \"$1\" && exec sh -c \"$2\"", "sh", dataDir.toString(), expanded),
                         Map.of(),
-                        Deadline.in(ONE_FILE))
+                        Deadline.in(FILE_TIMEOUT))
                 .isSuccess();
     }
 }

@@ -19,34 +19,34 @@ import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.Confidential;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.config.SecretMasking;
 import org.pgregent.pg.observe.PgProbe.Answer;
 import org.pgregent.pg.observe.PgProbe.Outcome;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Mark;
+import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Puts together what the folder, the processes and the server itself tell. Safe for use by many threads. */
+/** Builds a view of the local PostgreSQL from the data directory, its processes and a status query. Thread-safe. */
 public final class Observer {
 
     private static final Logger LOG = LoggerFactory.getLogger(Observer.class);
 
-    /** On a running server the role comes from SQL; of pg_control only what hardly ever changes matters then. */
-    private static final Duration CONTROL_AGE = Duration.ofSeconds(1);
+    /** How long pg_control is cached while the server runs, when the agent needs only fields that rarely change. */
+    private static final Duration CONTROL_MAX_AGE = Duration.ofSeconds(1);
 
     private static final Pattern STREAMING_RECEIVER = Pattern.compile(": walreceiver +streaming ");
 
     private final PgConfig config;
-    private final DataFolder folder;
+    private final DataDirectory dataDirectory;
     private final PgProcess process;
     private final ControlData controlData;
     private final PgConfigFiles files;
@@ -56,7 +56,7 @@ public final class Observer {
 
     public Observer(
             PgConfig config,
-            DataFolder folder,
+            DataDirectory dataDirectory,
             PgProcess process,
             ControlData controlData,
             PgConfigFiles files,
@@ -64,7 +64,7 @@ public final class Observer {
             ReplayedTimeline replayedTimeline,
             ConfigChanges changes) {
         this.config = config;
-        this.folder = folder;
+        this.dataDirectory = dataDirectory;
         this.process = process;
         this.controlData = controlData;
         this.files = files;
@@ -73,12 +73,7 @@ public final class Observer {
         this.changes = changes;
     }
 
-    /**
-     * What the files were last written for.
-     *
-     * @param role whose files they are; empty if they are the same for all
-     * @param commandLine what the next start would be given
-     */
+    /** The configuration last written for PostgreSQL. {@code role} is empty if it suits primary and standby alike. */
     public record Applied(
             Optional<String> configuration,
             Optional<Role> role,
@@ -93,36 +88,37 @@ public final class Observer {
         }
     }
 
-    public PostgresView observe(Applied applied, Mark freshCopy, Deadline deadline) {
+    public PostgresView observe(Applied applied, MarkerFile freshCopy, Deadline deadline) {
         List<String> troubles = new ArrayList<>();
-        // Before the position, which may be from before the copy had caught up.
+        // Read the "new clone has not caught up" flag before the WAL position. In the other order, an old position
+        // could be reported together with a flag that was cleared since.
         boolean fresh = freshCopy.isSet();
-        DataDir dataDir = folder.state();
+        DataDir dataDir = dataDirectory.state();
         if (dataDir == DataDir.INTERRUPTED) {
-            troubles.add(folder.interrupted());
+            troubles.add(dataDirectory.interruptedCloneMessage());
         }
         Optional<ProcFs.Stat> postmaster = process.postmaster();
         boolean leftovers = postmaster.isEmpty() && process.isAnyAlive();
         if (leftovers) {
-            troubles.add("there is no postmaster, but processes of it live on, or cannot be looked at");
+            troubles.add("there is no postmaster, but its child processes are still running or cannot be inspected");
         }
         boolean stopping = postmaster.isPresent() && process.announcedState().equals("stopping");
         if (stopping) {
-            // A smart shutdown waits for all sessions, including the agent's.
+            // Close the agent's monitoring connection, because a smart shutdown waits for all sessions to end.
             probe.close();
         }
         Optional<Answer> answer = dataDir == DataDir.PRESENT && postmaster.isPresent() && !stopping
-                ? ask(postmaster.get(), deadline, troubles)
+                ? queryStatus(postmaster.get(), deadline, troubles)
                 : Optional.empty();
         Process state = leftovers ? Process.STARTING : stateOf(postmaster, answer);
         Optional<Control> control = dataDir == DataDir.PRESENT
-                ? control(state == Process.STOPPED ? Duration.ZERO : CONTROL_AGE, deadline, troubles)
+                ? control(state == Process.STOPPED ? Duration.ZERO : CONTROL_MAX_AGE, deadline, troubles)
                 : Optional.empty();
         answer.flatMap(Answer::trouble).ifPresent(troubles::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
         Probe outcome = stopping ? Probe.SHUTTING_DOWN : outcome(answer, state, postmaster);
         boolean answered = outcome == Probe.ANSWERED;
-        ReplayedTimeline.Corrected place = row.map(seen -> answered
+        ReplayedTimeline.Corrected position = row.map(seen -> answered
                         ? wal(postmaster.orElseThrow().id(), seen, deadline)
                         : new ReplayedTimeline.Corrected(seen.wal(), true))
                 .orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true));
@@ -134,9 +130,9 @@ public final class Observer {
                 row.map(ProbeRow::role),
                 files.isStandby(),
                 postmaster.map(ProcFs.Stat::id),
-                place.wal().replayPaused()
-                        ? place.wal().withShortage(shortage(row.orElseThrow(), deadline))
-                        : place.wal(),
+                position.wal().replayPaused()
+                        ? position.wal().withInsufficientSettings(shortage(row.orElseThrow(), deadline))
+                        : position.wal(),
                 control,
                 answered ? files.upstreamOf(row.orElseThrow().conninfo()) : files.upstream(),
                 answered
@@ -144,7 +140,7 @@ public final class Observer {
                         : row.flatMap(limited -> receiverByTitle(postmaster.orElseThrow())),
                 row.map(ProbeRow::replicas).orElse(List.of()),
                 row.map(ProbeRow::slots).orElse(List.of()),
-                row.map(seen -> history(seen, place.wal())).orElse(List.of()),
+                row.map(seen -> history(seen, position.wal())).orElse(List.of()),
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),
                 row.flatMap(ProbeRow::started),
@@ -155,14 +151,14 @@ public final class Observer {
                         sync.waitingCommits(),
                         applied.clientsHeld(),
                         fresh,
-                        sync.replaying() || !place.sure()),
+                        sync.replaying() || !position.sure()),
                 troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
     }
 
-    /** Only the state of synchronous replication, which takes one query; {@link SyncState#NONE} unless a primary answers. */
+    /** Queries only the synchronous replication state. Returns {@link SyncState#NONE} unless a primary answers. */
     public SyncState replicationOfPrimary(Applied applied) {
         return process.postmaster()
-                .flatMap(postmaster -> ask(postmaster, Deadline.in(Duration.ofSeconds(2)), new ArrayList<>()))
+                .flatMap(postmaster -> queryStatus(postmaster, Deadline.in(Duration.ofSeconds(2)), new ArrayList<>()))
                 .flatMap(Answer::row)
                 .filter(row -> row.role() == Role.PRIMARY)
                 .map(ProbeRow::sync)
@@ -176,13 +172,13 @@ public final class Observer {
                 .orElse(SyncState.NONE);
     }
 
-    /** The message of a running server that refuses our login; empty in all other cases. */
-    public Optional<String> refusal(Deadline deadline) throws PostgresException {
+    public Optional<String> authenticationError(Deadline deadline) throws PostgresException {
         Optional<ProcFs.Stat> postmaster = process.postmaster();
-        if (postmaster.isEmpty() || folder.state() != DataDir.PRESENT) {
+        if (postmaster.isEmpty() || dataDirectory.state() != DataDir.PRESENT) {
             return Optional.empty();
         }
-        PgProbe.Answer answer = probe.look(postmaster.get().id(), PgVersions.ofFolder(config.dataDir()), deadline);
+        PgProbe.Answer answer =
+                probe.queryStatus(postmaster.get().id(), PgVersions.ofDataDirectory(config.dataDir()), deadline);
         return answer.outcome() == PgProbe.Outcome.REFUSED ? answer.trouble() : Optional.empty();
     }
 
@@ -190,24 +186,28 @@ public final class Observer {
         boolean doubtful = row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
         return doubtful
                 ? replayedTimeline.correct(postmasterId, row.wal(), deadline)
-                : replayedTimeline.seen(postmasterId, row.wal());
+                : replayedTimeline.remember(postmasterId, row.wal());
     }
 
-    /** Before replay pauses for it, it writes to pg_control what the primary has. A person who pauses it changes nothing there. */
+    /**
+     * Returns the parameters that are lower than on the primary, if that is why replay is paused. PostgreSQL writes the
+     * primary's values to pg_control before such a pause; a manual pause leaves pg_control unchanged.
+     */
     private Optional<String> shortage(ProbeRow row, Deadline deadline) {
         try {
-            return StartParameters.shortage(controlData.listing(deadline, CONTROL_AGE), row.settings());
+            return StartParameters.shortage(controlData.listing(deadline, CONTROL_MAX_AGE), row.settings());
         } catch (PostgresException e) {
-            LOG.debug("cannot tell why replay is paused", e);
+            LOG.debug("Cannot determine why WAL replay is paused", e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         return Optional.empty();
     }
 
-    private Optional<Answer> ask(ProcFs.Stat postmaster, Deadline deadline, List<String> troubles) {
+    private Optional<Answer> queryStatus(ProcFs.Stat postmaster, Deadline deadline, List<String> troubles) {
         try {
-            return Optional.of(probe.look(postmaster.id(), PgVersions.ofFolder(config.dataDir()), deadline));
+            return Optional.of(
+                    probe.queryStatus(postmaster.id(), PgVersions.ofDataDirectory(config.dataDir()), deadline));
         } catch (PostgresException e) {
             troubles.add(e.getMessage());
             return Optional.empty();
@@ -221,8 +221,8 @@ public final class Observer {
         return switch (answer.orElseThrow().outcome()) {
             case ANSWERED -> Probe.ANSWERED;
             case FAILED -> Probe.NO_ANSWER;
-            // NOT_OPEN here means that the server is ready, but listens elsewhere or has lost its socket file.
-            // A postmaster that is killed during the login causes an error too.
+            // Report REJECTED only if the postmaster is alive, because a login also fails if the postmaster is killed.
+            // NOT_OPEN on a running server means that it listens on another address or has lost its socket file.
             case REFUSED, ERROR, NOT_OPEN ->
                 postmaster.filter(ProcFs::isAlive).isPresent() ? Probe.REJECTED : Probe.NO_ANSWER;
         };
@@ -235,17 +235,14 @@ public final class Observer {
         if (answer.isPresent() && (answer.get().outcome() != Outcome.NOT_OPEN || isOpenElsewhere(answer.get()))) {
             return Process.RUNNING;
         }
-        // Asking takes its time: who did not answer may have ended meanwhile, and its children outlive it for a moment.
+        // Check the processes again, because the postmaster may have exited during the status query.
         return process.isAnyAlive() ? Process.STARTING : Process.STOPPED;
     }
 
-    /**
-     * postmaster.pid says that the server accepts connections, but nothing listens where the agent connects: the start is not
-     * over.
-     */
+    /** Whether postmaster.pid says that the server is ready, but nothing listens at the address the agent uses. */
     private boolean isOpenElsewhere(Answer answer) {
-        boolean toldByItself = answer.trouble().orElse("").contains("57P03");
-        return !toldByItself && List.of("ready", "standby").contains(process.announcedState());
+        boolean cannotConnectNow = answer.trouble().orElse("").contains("57P03");
+        return !cannotConnectNow && List.of("ready", "standby").contains(process.announcedState());
     }
 
     private Optional<Control> control(Duration age, Deadline deadline, List<String> troubles) {
@@ -270,7 +267,7 @@ public final class Observer {
         return row.restoreCommand().isEmpty() ? Optional.empty() : Optional.of("in archive recovery");
     }
 
-    /** Without SQL, only the title of the WAL receiver's process shows that a standby streams. */
+    /** Detects streaming from the WAL receiver's process title, which is the only source when SQL is unavailable. */
     private static Optional<String> receiverByTitle(ProcFs.Stat postmaster) {
         return Optional.of("streaming").filter(state -> ProcessHandle.of(postmaster.pid()).stream()
                 .flatMap(ProcessHandle::children)
@@ -286,7 +283,7 @@ public final class Observer {
                 .orElse(List.of());
     }
 
-    /** The command line hides a changed file from the server: what is on it is compared here. */
+    /** Returns the parameters that need a restart, including command-line ones, which PostgreSQL does not flag. */
     private Map<String, PendingRestart> pendingRestart(ProbeRow row, Map<String, String> commandLine) {
         Map<String, PendingRestart> pending = new TreeMap<>();
         for (ProbeRow.Setting setting : row.settings()) {
@@ -297,11 +294,11 @@ public final class Observer {
                 pending.put(
                         name,
                         new PendingRestart(
-                                Confidential.shown(name, setting.type().human(setting.setting())),
-                                Confidential.shown(name, setting.type().human(target.get()))));
+                                SecretMasking.mask(name, setting.type().human(setting.setting())),
+                                SecretMasking.mask(name, setting.type().human(target.get()))));
             }
         }
-        changes.tellPending(pending);
+        changes.logPendingRestart(pending);
         return pending;
     }
 }

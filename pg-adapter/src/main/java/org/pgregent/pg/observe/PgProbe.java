@@ -26,32 +26,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Queries the running server over one persistent connection. The queries run on a thread of their own, so that a caller can stop
- * waiting without closing the connection: a new one may be impossible to get. Safe for use by many threads.
+ * Queries the running server over one persistent connection. The queries run on a separate thread, so that a caller can
+ * stop waiting without closing the connection, which may be impossible to reopen. Thread-safe.
  */
 public final class PgProbe implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgProbe.class);
 
-    /** The server cancels a query after this time. If it does not even do that, the connection is closed after twice as long. */
+    /** The status query's timeout. If the server does not respond at all, the connection closes after twice as long. */
     private static final Duration STATEMENT_TIMEOUT = Duration.ofSeconds(30);
 
-    /** How a connection attempt or a query ended. */
     public enum Outcome {
         ANSWERED,
-        /** Nothing listens there yet, or the server reports that it is starting or stopping. */
+        /** Nothing listens on the address yet, or the server reports that it is starting or stopping. */
         NOT_OPEN,
-        /** The user or the password is wrong, or pg_hba.conf does not admit them. */
+        /** The server rejected the agent's login: the user or password is wrong, or pg_hba.conf does not admit it. */
         REFUSED,
-        /** Another error that does not affect the server's clients, such as a lack of free connections. */
+        /** The query failed, but connected clients are unaffected. An example is the error "too many connections". */
         ERROR,
         /** The server did not respond in time, or reported that its storage has failed. */
         FAILED
     }
 
     /**
-     * @param row after {@code REFUSED} and {@code ERROR}, the little that a replication connection reports, if one is possible
-     * @param trouble for the operator, unless the query was answered
+     * @param row the query result; after {@code REFUSED} or {@code ERROR}, the partial status from a replication
+     *     connection, if any
+     * @param trouble the error message for the operator; empty if the query succeeded
      */
     public record Answer(Outcome outcome, Optional<ProbeRow> row, Optional<String> trouble) {
 
@@ -72,9 +72,9 @@ public final class PgProbe implements AutoCloseable {
                 return thread;
             });
     private final AtomicReference<Connection> connection = new AtomicReference<>();
-    private volatile boolean wayChanged;
+    private volatile boolean settingsChanged;
 
-    // Only the worker uses these.
+    // Only the worker thread accesses these fields.
     private String connectedTo = "";
     private Outcome last = Outcome.ANSWERED;
 
@@ -82,18 +82,17 @@ public final class PgProbe implements AutoCloseable {
         this.connections = connections;
     }
 
-    /** The heartbeat connection, if it is open. The driver runs one statement at a time, so other threads may use it for short ones. */
+    /** Returns the open heartbeat connection. Other threads may run short statements on it; pgjdbc serializes them. */
     public Optional<Connection> connection() {
         return Optional.ofNullable(connection.get()).filter(PgProbe::isOpen);
     }
 
     /** The credentials or the address have changed, so the next query tries a new connection. */
-    public void wayChanged() {
-        wayChanged = true;
+    public void settingsChanged() {
+        settingsChanged = true;
     }
 
-    /** @param postmasterId a connection to any other postmaster is closed */
-    public Answer look(String postmasterId, int major, Deadline deadline) {
+    public Answer queryStatus(String postmasterId, int major, Deadline deadline) {
         int millis = deadline.leftMillis();
         Future<Answer> answer = worker.submit(() -> probe(postmasterId, major));
         try {
@@ -106,7 +105,7 @@ public final class PgProbe implements AutoCloseable {
         } catch (ExecutionException e) {
             throw new IllegalStateException("the status query failed unexpectedly", e.getCause());
         } finally {
-            // A query that has not begun yet is dropped.
+            // Cancel the status query if it is still queued; a running one is left to finish.
             answer.cancel(false);
         }
     }
@@ -117,19 +116,21 @@ public final class PgProbe implements AutoCloseable {
             connectedTo = postmasterId;
             last = Outcome.ANSWERED;
         }
-        if (wayChanged && connection.get() != null) {
-            wayChanged = false;
+        if (settingsChanged && connection.get() != null) {
+            settingsChanged = false;
             reconnect();
         }
         Answer answer = query(major);
         if (answer.isRejection() && answer.outcome() != last) {
-            LOG.warn("{}. PostgreSQL is left running.", answer.trouble().orElseThrow());
+            LOG.warn(
+                    "The status query failed, but PostgreSQL is left running. {}",
+                    answer.trouble().orElseThrow());
         }
         last = answer.outcome();
         return answer.isRejection() ? new Answer(last, overReplicationConnection(), answer.trouble()) : answer;
     }
 
-    /** If the new credentials are rejected, the present connection stays in use. */
+    /** Reconnects with the changed settings. If that fails, the current connection stays in use. */
     private void reconnect() {
         try {
             Connection next = connect();
@@ -137,7 +138,7 @@ public final class PgProbe implements AutoCloseable {
             connection.set(next);
         } catch (SQLException e) {
             LOG.warn(
-                    "The changed connection settings do not work yet: {}",
+                    "Cannot connect to PostgreSQL with the changed settings; keeping the old connection: {}",
                     failed(e).trouble().orElse(""));
         }
     }
@@ -155,7 +156,7 @@ public final class PgProbe implements AutoCloseable {
             if (open == null) {
                 open = connect();
                 connection.set(open);
-                // This is logged only on success, because the attempt is repeated while PostgreSQL starts.
+                // Log Patroni's message only after connecting, or every failed attempt during startup would repeat it.
                 LOG.info("establishing a new patroni heartbeat connection to postgres");
                 PgVersions.warning(major).ifPresent(LOG::warn);
             }
@@ -172,10 +173,11 @@ public final class PgProbe implements AutoCloseable {
                 return failed(e);
             }
             if (!connection.compareAndSet(open, null)) {
-                // This error does not come from the server, so it must not count as a sign of life.
+                // Another agent thread closed the connection. That does not show that the server is alive, so report
+                // FAILED.
                 return Answer.without(Outcome.FAILED, "the agent closed its connection during the status query");
             }
-            // An administrator may have terminated the session. A new connection shows the state of the server.
+            // The connection broke, perhaps because an administrator terminated the session, so retry on a new one.
             return kept != null && !isTimeout(e) ? query(major) : failed(e);
         }
     }
@@ -184,18 +186,18 @@ public final class PgProbe implements AutoCloseable {
         try {
             return connection != null && !connection.isClosed();
         } catch (SQLException e) {
-            LOG.debug("The heartbeat connection counts as closed", e);
+            LOG.debug("Cannot check the heartbeat connection; treating it as closed", e);
             return false;
         }
     }
 
-    /** WAL senders have their own user and their own connection slots, and need no database. */
+    /** Reads a partial status over a replication connection, which may work when the superuser's login fails. */
     private Optional<ProbeRow> overReplicationConnection() {
         try (Connection replication = connections.localReplication(Deadline.in(STATEMENT_TIMEOUT));
                 Statement statement = replication.createStatement()) {
             return Optional.of(ProbeRow.readOverReplicationConnection(statement));
         } catch (SQLException e) {
-            LOG.debug("A replication connection is not possible either", e);
+            LOG.debug("Reading the status over a replication connection also failed", e);
             return Optional.empty();
         }
     }
@@ -212,7 +214,8 @@ public final class PgProbe implements AutoCloseable {
                     "Authentication as \"%s\" failed on %s; check postgresql.authentication.superuser and pg_hba.conf: %s"
                             .formatted(connections.users().superuser().username(), connections.here(), why));
         }
-        // On a dead disk, hanging sessions use up all connections. So that error is no sign of life after a timeout.
+        // With a dead disk, hung sessions use up all connections. So after a timeout, too_many_connections (53300)
+        // counts as a hang.
         boolean hangs = isTimeout(e) || state.equals("53300") && last == Outcome.FAILED;
         boolean badStorage = state.equals("58030") || state.equals("53100") || state.startsWith("XX");
         return Answer.without(
@@ -239,7 +242,6 @@ public final class PgProbe implements AutoCloseable {
         }
     }
 
-    /** Also ends the thread. */
     public void shutDown() {
         worker.setKeepAliveTime(1, TimeUnit.MILLISECONDS);
         close();

@@ -23,7 +23,6 @@ import org.pgregent.pg.config.GucType;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.PgVersions;
 
-/** What the server tells of itself in one query. */
 public record ProbeRow(
         Role role,
         Wal wal,
@@ -37,7 +36,7 @@ public record ProbeRow(
         List<Setting> settings,
         Sync sync) {
 
-    /** @param senders pid, name, slot, and the written, flushed and replayed position of each */
+    /** Each row of {@code senders} has the PID, application name, slot, and the write, flush and replay LSNs. */
     record Sync(StandbyNames names, List<List<String>> senders, int waitingCommits, boolean replaying) {
 
         static final Sync NONE = new Sync(StandbyNames.NONE, List.of(), 0, false);
@@ -57,21 +56,16 @@ public record ProbeRow(
         }
     }
 
-    /**
-     * @param setting in pg_settings' words
-     * @param target what the files say, if it waits for a restart
-     */
+    /** A row of pg_settings. If a restart is pending, {@code target} is the value in the configuration files. */
     record Setting(String name, String setting, GucType type, Optional<String> target) {}
 
     /**
-     * The settings come for the names given as the one parameter, and for all that wait for a restart.
+     * Returns the status query. Its bind parameter names the settings to return in addition to those pending a restart.
+     * The query reads the role first and calls only functions valid for that role. On a standby, it checks whether
+     * local WAL remains to be replayed, and only then reads the WAL position.
      *
-     * <p>A function that fits one role only is called in a CASE that asked for the role before; a promotion in between
-     * cannot turn a primary into a standby. A standby has come to the end of its own WAL if it has asked for more, or waits for more; that is
-     * looked at before its position.
-     *
-     * <p>The query calls the functions behind the statistics views. The views join pg_authid and pg_database, and would wait for a lock
-     * on these catalogs. A standby holds such a lock until its promotion if the primary died during VACUUM FULL.
+     * <p>The query avoids the statistics views, which would wait for locks on pg_authid and pg_database. If the primary
+     * died during VACUUM FULL, a standby holds such a lock until it is promoted.
      */
     static String sql(int major) {
         String lost = PgVersions.WAL_STATUS_OF_SLOTS.isIn(major) ? "coalesce(wal_status = 'lost', false)" : "false";
@@ -148,9 +142,9 @@ public record ProbeRow(
                         row.getBoolean("replaying")));
     }
 
-    /** Role, timeline and position, but nothing about standbys, slots or the WAL receiver. */
+    /** Reads the role, timeline and WAL position, which is about all that a replication connection can report. */
     static ProbeRow readOverReplicationConnection(Statement statement) throws SQLException {
-        // A promotion between the commands must not pair the role of a primary with the timeline of the standby.
+        // Read the role first, so that a concurrent promotion cannot pair the primary role with the old timeline.
         boolean standby = "on".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
         StandbyNames names = StandbyNames.parse(LocalSql.text(statement, "SHOW synchronous_standby_names"));
         int version = Integer.parseInt(LocalSql.text(statement, "SHOW server_version_num"));
@@ -169,13 +163,14 @@ public record ProbeRow(
                     List.of(),
                     List.of(),
                     List.of(),
-                    // It is not known whether a standby has replayed its own WAL, so it gives no vote.
+                    // This connection cannot show whether a standby has replayed all its WAL. Assume that it has not,
+                    // so that it does not vote in a leader election with too low a position.
                     new Sync(names, List.of(), 0, standby));
         }
     }
 
     private static Wal replicaWal(ResultSet row) throws SQLException {
-        // The receiver knows best; without one pg_control tells, behind by what was replayed since it was last written.
+        // The WAL receiver has the latest timeline. Without a receiver, use pg_control, which may lag behind replay.
         long timeline = Math.max(
                 row.getLong("received_tli"),
                 Math.max(row.getLong("min_recovery_end_timeline"), row.getLong("timeline_id")));

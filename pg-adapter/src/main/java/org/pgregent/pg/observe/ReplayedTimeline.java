@@ -11,16 +11,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The timeline a standby has really replayed. While it streams SQL tells it; without a WAL receiver SQL has only pg_control,
- * which is as old as the last restart point. The replication protocol knows better, but costs a connection, so its answer is
- * kept until the standby moves. An election hangs on this: a node that seems to be on an old timeline must not lead.
+ * Determines a standby's current timeline, because a node that seems to be on an old timeline is not promoted. Without
+ * a WAL receiver, SQL shows only the timeline in pg_control, which dates from the last restartpoint. So this class runs
+ * IDENTIFY_SYSTEM, which needs a new connection, and caches the result until the WAL position changes.
  */
 public final class ReplayedTimeline {
 
     private static final Logger LOG = LoggerFactory.getLogger(ReplayedTimeline.class);
-    private static final Duration LONGEST = Duration.ofSeconds(2);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
 
-    /** A login that waits for a lock on a catalog would delay every status query, and with them the member's vote. */
+    /**
+     * The delay before reconnecting after a timeout. A login blocked by a catalog lock would otherwise delay every
+     * status query, and thus this member's vote in an election.
+     */
     private static final Duration PAUSE_AFTER_TIMEOUT = Duration.ofSeconds(10);
 
     private record Known(String postmasterId, Optional<Lsn> received, Optional<Lsn> replayed, Timeline timeline) {}
@@ -31,7 +34,7 @@ public final class ReplayedTimeline {
     private volatile Known streamed;
     private volatile Deadline nextLogin = Deadline.in(Duration.ZERO);
 
-    /** @param sure false: the standby may be on a later timeline, so its position must not count as a vote */
+    /** A WAL position. {@code sure} is false if the real timeline may be later; the standby then must not vote. */
     record Corrected(Wal wal, boolean sure) {}
 
     public ReplayedTimeline(TimelineCheck check, SkippedTimelines histories) {
@@ -39,17 +42,17 @@ public final class ReplayedTimeline {
         this.check = check;
     }
 
-    /** While it streams. */
-    Corrected seen(String postmasterId, Wal wal) {
+    /** Records the timeline of a primary or a streaming standby. SQL reports it correctly in these two cases. */
+    Corrected remember(String postmasterId, Wal wal) {
         streamed = new Known(
                 postmasterId, wal.received(), wal.replayed(), wal.timeline().orElseThrow());
         return new Corrected(wal, true);
     }
 
-    /** The view with the timeline corrected, if it could be learned; never a lower one than it has. */
+    /** Returns the WAL position with the replayed timeline, if that can be determined. Never lowers the timeline. */
     Corrected correct(String postmasterId, Wal wal, Deadline deadline) {
-        if (!histories.knowsLaterThan(wal.timeline().orElseThrow())) {
-            // Replay cannot be on a timeline whose history file is missing. A login is avoided, because it may block.
+        if (!histories.hasHistoryAfter(wal.timeline().orElseThrow())) {
+            // Replay cannot be on a later timeline without its history file, so skip the connection, which may block.
             return new Corrected(wal, true);
         }
         Known last = known;
@@ -60,7 +63,7 @@ public final class ReplayedTimeline {
             if (!nextLogin.hasPassed()) {
                 return estimated(postmasterId, wal);
             }
-            Deadline limit = deadline.atMost(LONGEST);
+            Deadline limit = deadline.atMost(QUERY_TIMEOUT);
             try {
                 last = new Known(
                         postmasterId,
@@ -69,7 +72,9 @@ public final class ReplayedTimeline {
                         check.ownPosition(limit).timeline());
                 known = last;
             } catch (PostgresException e) {
-                LOG.debug("the timeline comes from pg_control, or from the last WAL receiver", e);
+                LOG.debug(
+                        "Cannot query the replayed timeline; using the one from pg_control or the last WAL receiver",
+                        e);
                 nextLogin = Deadline.in(limit.hasPassed() ? PAUSE_AFTER_TIMEOUT : Duration.ZERO);
                 return estimated(postmasterId, wal);
             }
@@ -80,15 +85,15 @@ public final class ReplayedTimeline {
     private Corrected estimated(String postmasterId, Wal wal) {
         Known before = streamed;
         Wal best = before != null && before.postmasterId.equals(postmasterId) ? atLeast(before.timeline, wal) : wal;
-        return new Corrected(best, !histories.knowsLaterThan(best.timeline().orElseThrow()));
+        return new Corrected(best, !histories.hasHistoryAfter(best.timeline().orElseThrow()));
     }
 
-    private static Wal atLeast(Timeline asked, Wal wal) {
+    private static Wal atLeast(Timeline minimum, Wal wal) {
         return new Wal(
                 wal.written(),
                 wal.received(),
                 wal.replayed(),
-                wal.timeline().filter(t -> asked.isBefore(t)).or(() -> Optional.of(asked)),
+                wal.timeline().filter(t -> minimum.isBefore(t)).or(() -> Optional.of(minimum)),
                 wal.replayTimestamp(),
                 wal.replayPaused(),
                 wal.latestEnd());

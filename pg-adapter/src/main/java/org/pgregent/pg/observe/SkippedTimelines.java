@@ -12,20 +12,19 @@ import java.util.SortedSet;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.AtomicFiles;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes PostgreSQL pass over the numbers of timelines that another node took. It begins the next one for which it finds no history file,
- * so each of those numbers gets a file. Example: n2 took timeline 2 and died. Here 00000002.history is made, and the promotion begins
- * timeline 3.
+ * Makes a promotion skip timeline IDs that another node has used. PostgreSQL picks the next ID that has no history
+ * file, so a dummy file is created for each used ID.
  */
 public final class SkippedTimelines {
 
     private static final Logger LOG = LoggerFactory.getLogger(SkippedTimelines.class);
 
-    /** Timeline 1 was left at its very beginning: so no server's WAL lies on the way to this timeline. */
+    /** A dummy history that branches off at the very start of timeline 1, so that no server can follow it. */
     private static final String CONTENT = "1\t0/1\tnumber not used\n";
 
     private static final String HISTORIES = "[0-9A-F]*.history";
@@ -38,22 +37,23 @@ public final class SkippedTimelines {
         this.wal = dataDir.resolve("pg_wal");
     }
 
-    /** Before a promotion. */
     public void skip(SortedSet<Long> taken) throws PostgresException {
         for (long number : taken) {
             Path file = wal.resolve(name(number));
             if (Files.notExists(file)) {
-                LOG.info("timeline {} was taken by another node: PostgreSQL is made to pass over it", number);
+                LOG.info(
+                        "Timeline {} was used by another node; creating a history file so that the promotion skips it",
+                        number);
                 try {
                     AtomicFiles.write(file, CONTENT, AtomicFiles.modeIn(dataDir));
                 } catch (IOException e) {
-                    throw new PostgresException("cannot write " + file + ": " + DataFolder.reason(e), e);
+                    throw new PostgresException("cannot write " + file + ": " + DataDirectory.reason(e), e);
                 }
             }
         }
     }
 
-    /** Before a start as standby: if the promotion came to nothing, PostgreSQL would look for a way to the last of these timelines. */
+    /** Removes dummy history files left by a failed promotion. A standby would try to follow their timelines. */
     public void dropUnused() throws PostgresException {
         try {
             for (Path file : histories()) {
@@ -63,11 +63,12 @@ public final class SkippedTimelines {
                 Files.delete(file);
             }
         } catch (IOException e) {
-            throw new PostgresException("cannot look for history files in " + wal + ": " + DataFolder.reason(e), e);
+            throw new PostgresException(
+                    "cannot remove unused timeline history files in " + wal + ": " + DataDirectory.reason(e), e);
         }
     }
 
-    /** Names of the files that were made here and are not archived yet; the last timeline first. */
+    /** Returns the names of the dummy history files that are not archived yet, highest timeline first. */
     List<String> notArchived() throws IOException {
         List<String> names = new ArrayList<>();
         for (Path file : histories()) {
@@ -79,13 +80,13 @@ public final class SkippedTimelines {
         return names;
     }
 
-    /** Whether pg_wal has the history file of a later timeline; also if that cannot be told. */
-    boolean knowsLaterThan(Timeline timeline) {
+    /** Whether pg_wal has the history file of a later timeline. Also true if the directory cannot be read. */
+    boolean hasHistoryAfter(Timeline timeline) {
         try {
             return histories().stream()
                     .anyMatch(file -> file.getFileName().toString().compareTo(name(timeline.number())) > 0);
         } catch (IOException e) {
-            LOG.debug("cannot look for history files", e);
+            LOG.debug("Cannot list the timeline history files in {}", wal, e);
             return true;
         }
     }

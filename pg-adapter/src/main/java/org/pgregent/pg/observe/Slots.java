@@ -14,7 +14,7 @@ import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Changes this node's replication slots. One that cannot be changed now does not keep the others from it. */
+/** Creates, drops and advances the local replication slots. A failure on one slot does not affect the others. */
 public final class Slots {
 
     private static final Logger LOG = LoggerFactory.getLogger(Slots.class);
@@ -52,7 +52,7 @@ public final class Slots {
                             + " WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = ?)",
                     name,
                     name)) {
-                LOG.info("replication slot '{}' created", name);
+                LOG.info("Replication slot '{}' created", name);
             }
         });
     }
@@ -63,12 +63,12 @@ public final class Slots {
                     statement,
                     "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ?",
                     name)) {
-                LOG.info("replication slot '{}' dropped", name);
+                LOG.info("Replication slot '{}' dropped", name);
             }
         });
     }
 
-    /** A slot never goes back, and PostgreSQL calls it an error to ask for that. */
+    /** Advances an inactive slot only if it is behind the target, because moving a slot backwards is an error. */
     private static void advance(Statement statement, String name, Lsn target) {
         attempt(
                 "advance",
@@ -98,7 +98,6 @@ public final class Slots {
         }
     }
 
-    /** Whether there was a row. */
     private static boolean call(Statement statement, String text, String... arguments) throws SQLException {
         try (PreparedStatement prepared = statement.getConnection().prepareStatement(text)) {
             for (int i = 0; i < arguments.length; i++) {

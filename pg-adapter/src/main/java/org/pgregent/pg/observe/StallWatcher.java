@@ -8,8 +8,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Wakes the HA loop while commits wait and none is acknowledged. PostgreSQL has no event for that, and a shorter {@code loop_wait} would
- * put the load of polling on the DCS. Only a primary with synchronous standbys is polled.
+ * Polls a primary that has synchronous standbys, and wakes the HA loop early when commits wait and no standby
+ * acknowledges them. PostgreSQL has no event for this, and a shorter {@code loop_wait} would load the DCS.
  */
 public final class StallWatcher implements AutoCloseable {
 
@@ -17,7 +17,7 @@ public final class StallWatcher implements AutoCloseable {
     private static final Duration WHILE_COMMITS_WAIT = Duration.ofMillis(250);
     private static final Duration OTHERWISE = Duration.ofMillis(500);
 
-    /** A stall that the HA loop has not ended after this many polls may last for hours, so it is polled at the lower rate. */
+    /** Polling slows down once commits have been stuck for this many polls, since they may stay stuck for hours. */
     private static final int URGENT_POLLS = 20;
 
     private final Thread thread = new Thread(this::run, "commit-watch");
@@ -25,7 +25,6 @@ public final class StallWatcher implements AutoCloseable {
     private volatile Runnable hint = () -> {};
     private final AtomicBoolean needed = new AtomicBoolean();
 
-    /** @param probe returns {@link SyncState#NONE} unless a primary answers */
     public StallWatcher(Supplier<SyncState> probe) {
         this.probe = probe;
         thread.setDaemon(true);
@@ -38,7 +37,7 @@ public final class StallWatcher implements AutoCloseable {
         }
     }
 
-    /** Polls until the server has no synchronous standbys, is no primary, or does not answer. */
+    /** Starts polling for stuck commits. It lasts while the server responds as a primary with sync standbys. */
     public void watch() {
         needed.set(true);
     }
@@ -66,7 +65,7 @@ public final class StallWatcher implements AutoCloseable {
                 before = state;
             }
         } catch (InterruptedException e) {
-            LOG.debug("commits are not watched any more", e);
+            LOG.debug("Stopped watching for stalled synchronous commits", e);
         }
     }
 }

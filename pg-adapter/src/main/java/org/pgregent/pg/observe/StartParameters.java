@@ -15,7 +15,7 @@ import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The parameters a server gets on its command line, where no file can change them. */
+/** Computes the parameters for the server's command line, where no configuration file can override them. */
 public final class StartParameters {
 
     private static final Logger LOG = LoggerFactory.getLogger(StartParameters.class);
@@ -26,7 +26,7 @@ public final class StartParameters {
         this.controlData = controlData;
     }
 
-    /** Of what the running server has less than its primary, by pg_control: such as {@code max_connections = 200, here 100}. */
+    /** Lists the parameters that are lower here than on the primary, as in "max_connections = 200, here 100". */
     static Optional<String> shortage(ControlData.Listing listing, List<ProbeRow.Setting> running)
             throws PostgresException {
         List<String> found = new ArrayList<>();
@@ -39,7 +39,7 @@ public final class StartParameters {
         return found.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", found));
     }
 
-    /** A standby with less room for connections than its primary had refuses to replay; pg_control says what that had. */
+    /** Raises limits such as max_connections to the primary's values in pg_control, as WAL replay requires. */
     public SortedMap<String, String> ofStandby(SortedMap<String, String> configured, Deadline deadline)
             throws PostgresException, InterruptedException {
         SortedMap<String, String> values = new TreeMap<>(configured);

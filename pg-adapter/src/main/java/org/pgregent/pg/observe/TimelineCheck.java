@@ -25,14 +25,14 @@ import org.postgresql.copy.CopyDual;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Whether this node's WAL left the path of the leader's timeline. */
+/** Checks whether this node's WAL has diverged from the leader's timeline history. */
 public final class TimelineCheck {
 
     private static final Logger LOG = LoggerFactory.getLogger(TimelineCheck.class);
-    private static final Duration ONE_ANSWER = Duration.ofSeconds(10);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final String UNDEFINED_FILE = "58P01";
 
-    /** The bytes before the WAL in an XLogData message of the replication protocol. */
+    /** The size of the header of an XLogData message in the replication protocol. */
     private static final int XLOG_DATA_HEADER = 25;
 
     private final Connections connections;
@@ -45,11 +45,7 @@ public final class TimelineCheck {
         this.records = records;
     }
 
-    /**
-     * A position that this node's WAL has reached.
-     *
-     * @param record of a former primary: where a record begins that it wrote itself and that ends at {@code lsn}
-     */
+    /** A timeline and LSN. On a former primary, {@code record} is the start of the WAL record ending at that LSN. */
     record Position(Timeline timeline, Lsn lsn, Optional<Lsn> record) {}
 
     /** @param open whether the server accepts connections; otherwise pg_control and the WAL are read */
@@ -60,7 +56,7 @@ public final class TimelineCheck {
             return Divergence.UNKNOWN;
         }
         Position mine = local.get();
-        Deadline limit = deadline.atMost(ONE_ANSWER);
+        Deadline limit = deadline.atMost(QUERY_TIMEOUT);
         try (Connection connection = connections.replication(new HostPort(leader.host(), leader.port()), limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
@@ -71,11 +67,11 @@ public final class TimelineCheck {
     }
 
     /**
-     * Asked before this node's own data goes: that server must be there, and have the same cluster.
+     * Verifies that the other server is reachable and belongs to the same cluster, before the local data is deleted.
      *
-     * @param noted the system identifier that the agent last saw here; it counts only if pg_control is damaged
+     * @param noted the last known local system identifier; used only if pg_control is damaged
      */
-    public void requireAnswerOf(Upstream other, Optional<String> noted, Deadline deadline)
+    public void requireSameCluster(Upstream other, Optional<String> noted, Deadline deadline)
             throws PostgresException, InterruptedException {
         String there = systemIdOf(other, deadline);
         if (!controlData.exists()) {
@@ -86,16 +82,17 @@ public final class TimelineCheck {
             own = controlData.read(deadline).systemId().value();
         } catch (PostgresException e) {
             own = noted.orElseThrow(() -> e);
-            LOG.warn("Assuming the last known system identifier {}, because {}", own, e.getMessage());
+            LOG.warn("Cannot read pg_control; using the last known system identifier {}: {}", own, e.getMessage());
         }
         if (!own.equals(there)) {
-            throw new PostgresException("the data folder stays as it is: it has the system identifier " + own + ", and "
-                    + other.name() + " has " + there + ". If its data is not wanted, delete it by hand");
+            throw new PostgresException(
+                    "the data directory was not deleted: it has the system identifier " + own + ", and " + other.name()
+                            + " has " + there + ". If the local data is not needed, delete it manually");
         }
     }
 
     private String systemIdOf(Upstream other, Deadline deadline) throws PostgresException {
-        Deadline limit = deadline.atMost(ONE_ANSWER);
+        Deadline limit = deadline.atMost(QUERY_TIMEOUT);
         try (Connection connection = connections.replication(new HostPort(other.host(), other.port()), limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
@@ -114,7 +111,7 @@ public final class TimelineCheck {
     private Divergence compare(Position mine, Statement statement, Upstream leader, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
         if (inRecovery(statement)) {
-            LOG.info("cannot compare timelines: {} is in recovery itself", leader.name());
+            LOG.info("Cannot compare timelines with the leader {} yet: it is still in recovery", leader.name());
             return Divergence.UNKNOWN;
         }
         String systemId;
@@ -132,14 +129,14 @@ public final class TimelineCheck {
                     + ": they do not belong to one cluster");
         }
         List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
-        Divergence found = judge(mine, timeline, history);
+        Divergence found = divergence(mine, timeline, history);
         if (found == Divergence.NONE
                 && mine.record().isPresent()
                 && hasOwnWal(mine, flushed, history, statement, deadline)) {
             found = Divergence.DIVERGED;
         }
         LOG.info(
-                "this node is at {} of timeline {}, {} at timeline {}: {}",
+                "This node is at LSN {} on timeline {}, and the leader {} is on timeline {}; divergence: {}",
                 mine.lsn(),
                 mine.timeline(),
                 leader.name(),
@@ -148,8 +145,7 @@ public final class TimelineCheck {
         return found;
     }
 
-    /** The rule itself. */
-    static Divergence judge(Position mine, Timeline leader, List<HistoryLine> leaderHistory) {
+    static Divergence divergence(Position mine, Timeline leader, List<HistoryLine> leaderHistory) {
         if (leader.equals(mine.timeline())) {
             return Divergence.NONE;
         }
@@ -164,9 +160,9 @@ public final class TimelineCheck {
     }
 
     /**
-     * Whether a former primary has WAL that the leader lacks, although its last checkpoint fits into the leader's history. After a
-     * crash, its WAL may go on beyond the switch point. Its timeline may also be another one with the same number. A copy of the
-     * leader's own data directory passes all checks.
+     * Whether a former primary has WAL that the leader lacks, although its last checkpoint fits the leader's history.
+     * That happens if it crashed after writing WAL beyond the switch point, or if both nodes were promoted to the same
+     * timeline ID. A plain copy of the leader's data directory does not count as diverged.
      */
     private boolean hasOwnWal(
             Position mine, Lsn flushed, List<HistoryLine> history, Statement leader, Deadline deadline)
@@ -180,7 +176,10 @@ public final class TimelineCheck {
                 || hasAnotherRecord(mine, leader, deadline);
     }
 
-    /** The record has a time stamp, in seconds at least, so two promotions differ in it. The connection takes no command afterwards. */
+    /**
+     * Whether the leader has a different WAL record at this node's position, which reveals two separate promotions to
+     * the same timeline ID (their records have different timestamps). The connection is unusable afterwards.
+     */
     private boolean hasAnotherRecord(Position mine, Statement leader, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
         Lsn start = mine.record().orElseThrow();
@@ -203,14 +202,13 @@ public final class TimelineCheck {
             if (!UNDEFINED_FILE.equals(e.getSQLState())) {
                 throw e;
             }
-            LOG.info("the leader has removed the WAL at {}, so only the timeline histories are compared", start);
+            LOG.info("The leader has removed the WAL at {}, so only the timeline histories are compared", start);
             return false;
         }
     }
 
     private static boolean inRecovery(Statement statement) throws SQLException {
-        // A connection of the replication protocol takes no SELECT, but it takes SHOW; in recovery every transaction
-        // only reads.
+        // Detect recovery by transaction_read_only, because a replication connection accepts SHOW but not SELECT.
         try (ResultSet row = statement.executeQuery("SHOW transaction_read_only")) {
             row.next();
             return "on".equals(row.getString(1));
@@ -224,15 +222,15 @@ public final class TimelineCheck {
         }
     }
 
-    /** The column is called bytea in some versions and text in others, and holds the same in both. */
+    /** Reads the history file's content. The column is declared as bytea or text, depending on the version. */
     private static String content(ResultSet row) throws SQLException {
         String text = row.getString(2);
         return text.startsWith("\\x") ? new String(row.getBytes(2), StandardCharsets.UTF_8) : text;
     }
 
-    /** The replication protocol tells the timeline really replayed; pg_control would tell it late. */
+    /** Reads the local position with IDENTIFY_SYSTEM, which reports the replayed timeline. pg_control lags behind. */
     Position ownPosition(Deadline deadline) throws PostgresException {
-        Deadline limit = deadline.atMost(ONE_ANSWER);
+        Deadline limit = deadline.atMost(QUERY_TIMEOUT);
         try (Connection connection = connections.localReplication(limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
@@ -243,14 +241,17 @@ public final class TimelineCheck {
             }
         } catch (SQLException e) {
             throw Connections.failure(
-                    "cannot ask this node's own PostgreSQL for its timeline (as user "
+                    "cannot query the timeline of the local PostgreSQL (as user "
                             + connections.users().replication().username()
-                            + ": pg_hba.conf must let it in for replication)",
+                            + ": pg_hba.conf must allow its replication connections)",
                     e);
         }
     }
 
-    /** A standby may have replayed more than pg_control says; it writes the position down at the next restartpoint or shutdown. */
+    /**
+     * Reads the position from pg_control and the WAL. A standby may have replayed further, since it records its
+     * position only at the next restartpoint or shutdown.
+     */
     private Optional<Position> onDisk(Deadline deadline) throws PostgresException, InterruptedException {
         ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
         Control control = listing.control();
@@ -262,8 +263,8 @@ public final class TimelineCheck {
             Lsn end = records.endOf(timeline, control.checkpoint(), listing, deadline);
             return Optional.of(new Position(timeline, end, Optional.of(control.checkpoint())));
         }
-        // It crashed before the first checkpoint after its promotion. Its timeline begins with an end-of-recovery
-        // record.
+        // The server crashed before its first checkpoint after a promotion, so use the end-of-recovery record instead.
+        // That record begins at the last switch point in the timeline history.
         Optional<Lsn> start =
                 records.history(timeline).stream().map(HistoryLine::switchPoint).reduce((earlier, later) -> later);
         return control.minRecoveryEnd().map(end -> new Position(timeline, end, start));

@@ -14,7 +14,6 @@ import org.pgregent.core.model.Timeline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Timelines' history files: where each earlier timeline was left. */
 final class Timelines {
 
     private static final Logger LOG = LoggerFactory.getLogger(Timelines.class);
@@ -34,7 +33,6 @@ final class Timelines {
         return lines;
     }
 
-    /** That of the folder's own file; empty if there is none. */
     static List<HistoryLine> read(Path dataDir, Timeline timeline) {
         Path file = dataDir.resolve("pg_wal").resolve(String.format("%08X.history", timeline.number()));
         try {
@@ -42,12 +40,12 @@ final class Timelines {
         } catch (NoSuchFileException none) {
             return List.of();
         } catch (IOException | IllegalArgumentException e) {
-            LOG.warn("cannot read {}", file, e);
+            LOG.warn("Cannot read the timeline history file {}", file, e);
             return List.of();
         }
     }
 
-    /** Where that timeline was left, if the history knows it. */
+    /** Returns the LSN at which the history switches away from the given timeline; empty if it lacks that timeline. */
     static Optional<Lsn> switchPoint(List<HistoryLine> history, Timeline timeline) {
         return history.stream()
                 .filter(line -> line.timeline().equals(timeline))

@@ -17,7 +17,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DataFolder;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
@@ -28,14 +28,14 @@ public final class WalRecords {
 
     private static final Logger LOG = LoggerFactory.getLogger(WalRecords.class);
 
-    /** XLogPageHeaderData and XLogLongPageHeaderData, src/include/access/xlog_internal.h, the same in 12 to 18. */
+    /** The sizes of XLogPageHeaderData and XLogLongPageHeaderData (xlog_internal.h) in PostgreSQL 12 to 18. */
     private static final int SHORT_HEADER = 24;
 
     private static final int LONG_HEADER = 40;
     private static final int ALIGNMENT = 8;
     private static final int FIRST_RECORDS = 4;
 
-    /** PostgreSQL 15 abbreviates the word. */
+    /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
     private static final Pattern LENGTH = Pattern.compile("len \\(rec/tot\\):\\s*\\d+/\\s*(\\d+)");
@@ -48,7 +48,6 @@ public final class WalRecords {
         this.dataDir = dataDir;
     }
 
-    /** The first position after the record that starts there. */
     Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
         Commands.Result result =
@@ -63,17 +62,18 @@ public final class WalRecords {
                         control.number("Bytes per WAL segment"));
             }
         }
-        throw new PostgresException("pg_waldump told no length of the record at " + start + ": " + result.lastWords());
+        throw new PostgresException(
+                "pg_waldump did not report the length of the record at " + start + ": " + result.outputTail());
     }
 
-    /** Whether the WAL of that timeline goes on after this position, which is the end of a record. */
+    /** Whether the timeline has more WAL after this position, which must be the end of a record. */
     boolean continuesAfter(Timeline timeline, Lsn position, Deadline deadline)
             throws PostgresException, InterruptedException {
         return dump(timeline, position, List.of("-n", "1"), line -> {}, deadline)
                 .isSuccess();
     }
 
-    /** The bytes of the WAL in this range, up to the end of the first segment. */
+    /** Returns the WAL bytes in this range, truncated at the end of the first segment. */
     byte[] read(Timeline timeline, Lsn start, Lsn end, ControlData.Listing control) throws PostgresException {
         long size = control.number("Bytes per WAL segment");
         long offset = start.bytes() % size;
@@ -84,7 +84,7 @@ public final class WalRecords {
             in.skipNBytes(offset);
             return in.readNBytes((int) Math.min(end.bytes() - start.bytes(), size - offset));
         } catch (IOException e) {
-            throw new PostgresException("cannot read " + file + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot read " + file + ": " + DataDirectory.reason(e), e);
         }
     }
 
@@ -100,7 +100,7 @@ public final class WalRecords {
         if (redo.equals(control.checkpoint())) {
             return true;
         }
-        // The first list is usually complete, and then gigabytes of WAL need not be read.
+        // Try the first few records before scanning gigabytes of WAL: they usually list all running transactions.
         return hasCompleteList(control.timeline(), redo, FIRST_RECORDS, deadline)
                 || hasCompleteList(control.timeline(), redo, Integer.MAX_VALUE, deadline)
                 || !control.latestTimeline().equals(control.timeline())
@@ -129,7 +129,10 @@ public final class WalRecords {
         return found.get();
     }
 
-    /** pg_waldump exits with 1 at the end of the WAL. Its message depends on the version and on what follows the last record. */
+    /**
+     * Runs pg_waldump and tolerates exit code 1, which it returns at the end of the WAL. The message is not checked,
+     * because it varies with the version and the data after the last record.
+     */
     private Commands.Result dump(
             Timeline timeline, Lsn start, List<String> options, Consumer<String> onLine, Deadline deadline)
             throws PostgresException, InterruptedException {
@@ -139,7 +142,7 @@ public final class WalRecords {
                 dataDir.resolve("pg_wal").toString()));
         command.addAll(List.of("-t", timeline.toString(), "-s", start.toString()));
         command.addAll(options);
-        Commands.Result result = Commands.run(command, Commands.IN_ENGLISH, deadline, onLine);
+        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline, onLine);
         return result.exitCode() == 1 ? result : result.orThrow();
     }
 
@@ -147,7 +150,7 @@ public final class WalRecords {
         return Timelines.read(dataDir, timeline);
     }
 
-    /** A record goes on after the header of the next page; its end is aligned. */
+    /** Computes the aligned end of a record, allowing for the headers of the WAL pages that it crosses. */
     static Lsn end(Lsn start, long length, long pageSize, long segmentSize) {
         long position = start.bytes();
         long left = length;

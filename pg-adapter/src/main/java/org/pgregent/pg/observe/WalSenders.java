@@ -17,17 +17,18 @@ import org.pgregent.pg.process.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The processes that acknowledge synchronous commits. */
+/** Monitors and terminates WAL senders, the processes that wake commits waiting for a synchronous standby. */
 public final class WalSenders {
 
     private static final Logger LOG = LoggerFactory.getLogger(WalSenders.class);
     private static final Duration POLL = Duration.ofMillis(5);
 
     /**
-     * Each process that may go by former names: whether it is in its main loop, and whether it has handled an answer since. The
-     * statistics views would wait for a lock on pg_authid; see {@link ProbeRow#sql}.
+     * Lists the WAL senders (and the checkpointer) that must load a new synchronous_standby_names. Each row shows
+     * whether the process is in its main loop, and whether its standby has flushed WAL beyond a given LSN. The query
+     * avoids the statistics views, which could wait for a lock on pg_authid; see {@link ProbeRow#sql}.
      */
-    private static final String DOUBTFUL = """
+    private static final String PROCESSES_TO_RELOAD = """
             SELECT a.pid, a.backend_type,
                    a.wait_event IN ('WalSenderMain', 'CheckpointerMain', 'CheckpointWriteDelay')
                    OR a.wait_event IS NULL AND r.pid IS NULL AND current_setting('server_version_num')::int < 140000,
@@ -37,10 +38,10 @@ public final class WalSenders {
             """;
 
     /**
-     * A WAL sender releases commits only when its standby answers. If the new standby has all WAL and all clients wait, that is after
-     * wal_receiver_status_interval, 10 s. An empty transaction makes it answer now, and does not wait for a standby itself.
+     * Commits an empty transaction asynchronously, so that the standbys receive WAL and reply at once. A WAL sender
+     * releases waiting commits only on a reply, which an idle standby sends only every 10 s by default.
      */
-    private static final String PROMPT_AN_ANSWER = """
+    private static final String TRIGGER_STANDBY_REPLY = """
             SELECT set_config('synchronous_commit', 'off', true), txid_current()
             FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1
             """;
@@ -53,36 +54,41 @@ public final class WalSenders {
             """;
 
     private final LocalSql sql;
-    private volatile String toldLowered = "";
+    private volatile String loggedOverrides = "";
 
     public WalSenders(LocalSql sql) {
         this.sql = sql;
     }
 
     /**
-     * If a new session shows the names, the postmaster has signalled all its processes. A WAL sender releases commits by the names
-     * that it has read itself, and the checkpointer tells all sessions whether to wait at all. Each has read them if it sleeps in its
-     * main loop again, because the signal woke it. A WAL sender that never sleeps has read them if later WAL was confirmed.
+     * Waits until the WAL senders, and optionally the checkpointer, have loaded the new synchronous_standby_names. Each
+     * sender releases commits by its own copy of the value, and the checkpointer decides whether sessions wait at all.
+     *
+     * <p>Once a new session shows the value, the postmaster has sent SIGHUP to all processes. From then on, a process
+     * counts as reloaded when it sleeps in its main loop again, or when its standby confirms newer WAL.
      */
-    public void awaitNames(StandbyNames names, boolean checkpointerToo, Deadline deadline)
+    public void awaitStandbyNames(StandbyNames names, boolean checkpointerToo, Deadline deadline)
             throws PostgresException, InterruptedException {
         sql.run("waiting for synchronous_standby_names", deadline, statement -> {
             String shown = LocalSql.text(statement, "SHOW synchronous_standby_names");
             if (!StandbyNames.parse(shown).equals(names)) {
-                throw new PostgresException("PostgreSQL has the names '" + shown + "', not '" + names + "'");
+                throw new PostgresException("synchronous_standby_names is '" + shown + "', not '" + names + "'");
             }
             String end = LocalSql.text(
                     statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
-            awaitProcesses(statement, DOUBTFUL.formatted(end, checkpointerToo), deadline);
+            awaitProcesses(statement, PROCESSES_TO_RELOAD.formatted(end, checkpointerToo), deadline);
             if (!end.equals("0/0")) {
-                statement.execute(PROMPT_AN_ANSWER);
-                tellOfLowered(statement);
+                statement.execute(TRIGGER_STANDBY_REPLY);
+                warnAboutOverrides(statement);
             }
             return null;
         });
     }
 
-    /** The kernel is asked between two looks at the wait event, so that a sleep for another reason does not count. */
+    /**
+     * Polls until each process has reloaded the configuration. The sign is that /proc shows it asleep between two
+     * queries that both show its main loop's wait event: it cannot sleep there with a SIGHUP still pending.
+     */
     private static void awaitProcesses(Statement statement, String query, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
         Set<Integer> done = new HashSet<>();
@@ -114,19 +120,19 @@ public final class WalSenders {
         }
     }
 
-    private void tellOfLowered(Statement statement) throws SQLException {
+    private void warnAboutOverrides(Statement statement) throws SQLException {
         String lowered = Objects.toString(LocalSql.text(statement, LOWERED), "");
-        if (!lowered.isEmpty() && !lowered.equals(toldLowered)) {
+        if (!lowered.isEmpty() && !lowered.equals(loggedOverrides)) {
             LOG.warn(
                     "synchronous_mode does not protect commits with these settings: {}; set synchronous_commit to on there",
                     lowered);
         }
-        toldLowered = lowered;
+        loggedOverrides = lowered;
     }
 
-    public void end(List<Integer> pids, Deadline deadline) throws PostgresException, InterruptedException {
+    public void terminate(List<Integer> pids, Deadline deadline) throws PostgresException, InterruptedException {
         sql.run(
-                "ending replication connections",
+                "terminating replication connections",
                 deadline,
                 statement -> LocalSql.text(
                         statement,

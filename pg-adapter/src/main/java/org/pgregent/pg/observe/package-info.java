@@ -1,2 +1,2 @@
-/** What the server is and does: its state, timelines, WAL and slots. */
+/** Observes the local server: its state, timelines, WAL and slots. Internal API. */
 package org.pgregent.pg.observe;

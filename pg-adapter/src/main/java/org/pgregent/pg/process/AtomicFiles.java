@@ -12,21 +12,20 @@ import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Set;
 
-/** Files that are there with all of their content or, also after a full disk or a crash, as they were before. */
+/** Writes files atomically: even after a crash or on a full disk, a file has its old or its complete new content. */
 public final class AtomicFiles {
 
     public static final Set<PosixFilePermission> PRIVATE_FILE = PosixFilePermissions.fromString("rw-------");
-    public static final Set<PosixFilePermission> PRIVATE_FOLDER = PosixFilePermissions.fromString("rwx------");
+    public static final Set<PosixFilePermission> PRIVATE_DIRECTORY = PosixFilePermissions.fromString("rwx------");
     private static final Set<PosixFilePermission> GROUP_FILE = PosixFilePermissions.fromString("rw-r-----");
 
     private AtomicFiles() {}
 
-    /** Writes a file beside it, to the disk, and renames. Nothing is done if the content is there already. Returns whether it was. */
+    /** Replaces the file atomically. Returns false, without writing, if it already has this content. */
     public static boolean write(Path file, String content, Set<PosixFilePermission> mode) throws IOException {
         return write(file, content.getBytes(StandardCharsets.UTF_8), mode);
     }
 
-    /** The same for what others wrote, in whatever encoding. */
     public static boolean write(Path file, byte[] content, Set<PosixFilePermission> mode) throws IOException {
         if (Files.isRegularFile(file) && hasContent(file, content)) {
             return false;
@@ -55,23 +54,23 @@ public final class AtomicFiles {
         return Files.size(file) == wanted.length && java.util.Arrays.equals(Files.readAllBytes(file), wanted);
     }
 
-    /** Makes names made, changed or removed in that folder last. */
-    public static void sync(Path folder) throws IOException {
-        try (FileChannel channel = FileChannel.open(folder, StandardOpenOption.READ)) {
+    /** Fsyncs a directory, so that the creation, renaming and deletion of its files are durable. */
+    public static void sync(Path directory) throws IOException {
+        try (FileChannel channel = FileChannel.open(directory, StandardOpenOption.READ)) {
             channel.force(true);
         }
     }
 
-    /** PostgreSQL lets a data folder be for its owner or, since 11, for its group too; files in it follow. */
+    /** Returns the mode for files in the data directory: 0640 if the directory allows group access, else 0600. */
     public static Set<PosixFilePermission> modeIn(Path dataDir) throws IOException {
-        Set<PosixFilePermission> folder = Files.getPosixFilePermissions(dataDir);
-        boolean group =
-                folder.contains(PosixFilePermission.GROUP_READ) && folder.contains(PosixFilePermission.GROUP_EXECUTE);
+        Set<PosixFilePermission> permissions = Files.getPosixFilePermissions(dataDir);
+        boolean group = permissions.contains(PosixFilePermission.GROUP_READ)
+                && permissions.contains(PosixFilePermission.GROUP_EXECUTE);
         return group ? GROUP_FILE : PRIVATE_FILE;
     }
 
-    public static void makePrivateFolder(Path folder) throws IOException {
-        Files.createDirectories(folder, PosixFilePermissions.asFileAttribute(PRIVATE_FOLDER));
-        Files.setPosixFilePermissions(folder, PRIVATE_FOLDER);
+    public static void createPrivateDirectory(Path directory) throws IOException {
+        Files.createDirectories(directory, PosixFilePermissions.asFileAttribute(PRIVATE_DIRECTORY));
+        Files.setPosixFilePermissions(directory, PRIVATE_DIRECTORY);
     }
 }

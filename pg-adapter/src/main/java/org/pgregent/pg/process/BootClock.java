@@ -4,8 +4,8 @@ import java.time.Instant;
 import org.pgregent.core.port.Clock;
 
 /**
- * The machine's time since it started, as {@code /proc/uptime} tells it (CLOCK_BOOTTIME): it neither jumps nor stops while
- * the machine sleeps, and the guard, a process of its own, reads the same. In steps of 10 ms, rounded down.
+ * A clock that reads the time since boot from {@code /proc/uptime} (CLOCK_BOOTTIME), rounded down to 10 ms. It never
+ * jumps and keeps running while the machine is suspended. The guard process reads the same clock.
  */
 public final class BootClock implements Clock {
 

@@ -22,8 +22,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs a program to its end. Each gets a session of its own, so that on timeout or interrupt it is ended together with all
- * that it started, however they are related.
+ * Runs external programs and waits for them to exit. Each program runs in its own session, so that on timeout or
+ * interrupt it can be killed together with all processes that it started.
  */
 public final class Commands {
 
@@ -34,15 +34,14 @@ public final class Commands {
     private static final File NOTHING = new File("/dev/null");
     private static final Logger LOG = LoggerFactory.getLogger(Commands.class);
 
-    /** How long a killed process may take to go: as a rule no time, and much of it while a disk does not answer. */
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
+    /** How long to wait for a killed process, which exits at once unless it is blocked on a hung disk. */
+    private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
 
-    /** For programs whose words are read by this one. */
-    public static final Map<String, String> IN_ENGLISH = Map.of("LC_ALL", "C", "LANG", "C");
+    public static final Map<String, String> C_LOCALE = Map.of("LC_ALL", "C", "LANG", "C");
 
     private Commands() {}
 
-    /** What a program left: its exit code and its last lines, of both its outputs. */
+    /** The exit code of a program and the last lines of its combined standard output and standard error. */
     public record Result(String program, int exitCode, List<String> lines) {
 
         public boolean isSuccess() {
@@ -51,15 +50,14 @@ public final class Commands {
 
         public Result orThrow() throws PostgresException {
             if (!isSuccess()) {
-                throw new PostgresException(program + " failed with exit code " + exitCode + ": " + lastWords());
+                throw new PostgresException(program + " failed with exit code " + exitCode + ": " + outputTail());
             }
             return this;
         }
 
-        /** In one line, for a message. */
-        public String lastWords() {
+        public String outputTail() {
             List<String> last = lines.subList(Math.max(0, lines.size() - LINES_IN_MESSAGE), lines.size());
-            return last.isEmpty() ? "(it said nothing)" : String.join(" | ", last);
+            return last.isEmpty() ? "(no output)" : String.join(" | ", last);
         }
     }
 
@@ -68,14 +66,14 @@ public final class Commands {
         return run(command, environment, deadline, line -> {});
     }
 
-    /** The consumer gets each line as it comes, on another thread. */
+    /** Runs a program and passes each line of its output to {@code onLine}, which is called on another thread. */
     public static Result run(
             List<String> command, Map<String, String> environment, Deadline deadline, Consumer<String> onLine)
             throws PostgresException, InterruptedException {
         return run(command, environment, "", deadline, onLine);
     }
 
-    /** @param input what the program reads; a few kilobytes at most, so that it fits into a pipe before it is read */
+    /** Runs a program with {@code input} on standard input, which must fit the pipe buffer (a few kilobytes). */
     public static Result run(
             List<String> command,
             Map<String, String> environment,
@@ -85,7 +83,7 @@ public final class Commands {
             throws PostgresException, InterruptedException {
         String name = Path.of(command.get(0)).getFileName().toString();
         if (Thread.interrupted()) {
-            throw new InterruptedException("before " + name + " was started");
+            throw new InterruptedException("interrupted before " + name + " was started");
         }
         List<String> inOwnSession = new ArrayList<>(List.of("setsid"));
         inOwnSession.addAll(command);
@@ -104,24 +102,24 @@ public final class Commands {
         output.start();
         try {
             if (!input.isEmpty()) {
-                give(process, name, input);
+                writeInput(process, name, input);
             }
             if (!process.waitFor(deadline.leftMillis(), TimeUnit.MILLISECONDS)) {
-                throw new PostgresException(name + " did not end in time and was killed; it said: "
-                        + new Result(name, -1, output.lines()).lastWords());
+                throw new PostgresException(name + " timed out and was killed; its last output: "
+                        + new Result(name, -1, output.lines()).outputTail());
             }
-            // A straggler may still hold the other end of the pipe; it is not waited for.
-            // In steps: if this process stands still meanwhile, what is in the pipe is read after that.
+            // Wait only briefly for the remaining output, because a surviving child may keep the pipe open. Several
+            // short waits are used so that a suspension of this JVM cannot use up the whole time.
             for (int step = 0; step < OUTPUT_STEPS && output.isAlive(); step++) {
                 output.join(OUTPUT_STEP_MILLIS);
             }
             return new Result(name, process.exitValue(), output.lines());
         } finally {
-            endSession(process);
+            killSessionAndWait(process);
         }
     }
 
-    private static void give(Process process, String name, String input) throws PostgresException {
+    private static void writeInput(Process process, String name, String input) throws PostgresException {
         try (OutputStream in = process.getOutputStream()) {
             in.write(input.getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
@@ -129,19 +127,20 @@ public final class Commands {
         }
     }
 
-    /** Kills all of the program's session and returns when none of it lives. */
-    static void endSession(Process process) {
+    static void killSessionAndWait(Process process) {
         boolean interrupted = false;
-        Deadline deadline = Deadline.in(PATIENCE);
+        Deadline deadline = Deadline.in(KILL_TIMEOUT);
         while (!killSession(process)) {
             if (deadline.hasPassed()) {
-                LOG.warn("program {} was killed and does not go: is a disk hanging?", process.pid());
+                LOG.warn(
+                        "Process {} or one of its children has not exited after SIGKILL; check for a hung disk",
+                        process.pid());
                 break;
             }
             try {
                 Thread.sleep(10);
             } catch (InterruptedException e) {
-                // A killed process ends soon; leaving it behind would break the promise this class makes.
+                // Keep waiting despite the interrupt: killed processes exit soon, and none may be left behind.
                 interrupted = true;
             }
         }
@@ -160,7 +159,7 @@ public final class Commands {
                 }
             }
         } catch (UncheckedIOException e) {
-            LOG.debug("there may be more of program {}", process.pid(), e);
+            LOG.debug("Cannot list the remaining child processes of process {}", process.pid(), e);
             done = false;
         }
         if (process.isAlive()) {
@@ -170,7 +169,6 @@ public final class Commands {
         return done;
     }
 
-    /** Drains a program's output, keeping the last lines. */
     private static final class Output extends Thread {
 
         private final Process process;

@@ -15,13 +15,10 @@ import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 
-/** Asks pg_controldata, again only when the file has changed. Safe for use by many threads. */
+/** Runs pg_controldata and caches its output until pg_control changes. Thread-safe. */
 public final class ControlData {
 
-    /**
-     * A file system notes times in steps: two writes within one look like one. Only what is older than this is surely the
-     * last.
-     */
+    /** An mtime younger than this cannot show that pg_control is unchanged: two quick writes can share one mtime. */
     private static final long SETTLED_MILLIS = 100;
 
     private final Programs programs;
@@ -38,7 +35,6 @@ public final class ControlData {
         this.file = dataDir.resolve("global/pg_control");
     }
 
-    /** What the program printed, by its own words. */
     public record Listing(Map<String, String> lines) {
 
         public Listing {
@@ -72,11 +68,10 @@ public final class ControlData {
                         Optional.of(minRecoveryTimeline).filter(n -> n > 0).map(Timeline::new),
                         get("wal_log_hints setting").equals("on") || number("Data page checksum version") > 0);
             } catch (IllegalArgumentException e) {
-                throw new PostgresException("pg_controldata said something unexpected: " + e.getMessage(), e);
+                throw new PostgresException("unexpected output from pg_controldata: " + e.getMessage(), e);
             }
         }
 
-        /** Where crash recovery begins. */
         public Lsn redo() throws PostgresException {
             return Lsn.parse(get("Latest checkpoint's REDO location"));
         }
@@ -84,7 +79,7 @@ public final class ControlData {
         public String get(String key) throws PostgresException {
             String value = lines.get(key);
             if (value == null) {
-                throw new PostgresException("pg_controldata did not tell the '" + key + "'");
+                throw new PostgresException("the output of pg_controldata lacks '" + key + "'");
             }
             return value;
         }
@@ -93,7 +88,7 @@ public final class ControlData {
             try {
                 return Long.parseLong(get(key));
             } catch (NumberFormatException e) {
-                throw new PostgresException("pg_controldata told no number for the '" + key + "'", e);
+                throw new PostgresException("pg_controldata printed a non-numeric value for '" + key + "'", e);
             }
         }
     }
@@ -106,7 +101,7 @@ public final class ControlData {
         return listing(deadline, Duration.ZERO).control();
     }
 
-    /** The whole listing; one that was made no longer than {@code age} ago will do, for on a busy server the file changes all the time. */
+    /** Returns pg_controldata's output. A cached result younger than {@code age} is used even if pg_control changed. */
     public synchronized Listing listing(Deadline deadline, Duration age)
             throws PostgresException, InterruptedException {
         FileTime time = modified();
@@ -117,14 +112,13 @@ public final class ControlData {
         cachedSettled = System.currentTimeMillis() - time.toMillis() > SETTLED_MILLIS;
         List<String> command = List.of(programs.find("pg_controldata").toString(), dataDir.toString());
         cached = Listing.parse(
-                Commands.run(command, Commands.IN_ENGLISH, deadline).orThrow().lines());
+                Commands.run(command, Commands.C_LOCALE, deadline).orThrow().lines());
         cachedTime = time;
         cachedNanos = System.nanoTime();
         return cached;
     }
 
-    /** The next listing is made anew, whatever age would do. */
-    public synchronized void forget() {
+    public synchronized void clearCache() {
         cached = null;
     }
 
@@ -132,7 +126,7 @@ public final class ControlData {
         try {
             return Files.getLastModifiedTime(file);
         } catch (IOException e) {
-            throw new PostgresException("cannot read " + file + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot read " + file + ": " + DataDirectory.reason(e), e);
         }
     }
 }

@@ -7,8 +7,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Looks every 20 ms whether the postmaster still lives, child of this process or not: the one way that tells within tens of
- * milliseconds in both cases ({@code ProcessHandle.onExit} polls with growing pauses where the process is no child).
+ * Detects the exit of the postmaster by polling every 20 ms. {@code ProcessHandle.onExit} is too slow, because it polls
+ * at growing intervals if the process is not a child of this JVM.
  */
 final class ExitWatcher implements AutoCloseable {
 
@@ -32,7 +32,6 @@ final class ExitWatcher implements AutoCloseable {
         hint = newHint;
     }
 
-    /** Watches this postmaster from now on. To say it again costs nothing. */
     synchronized void watch(ProcFs.Stat postmaster) {
         if (watched == null || watched.pid() != postmaster.pid() || watched.startTicks() != postmaster.startTicks()) {
             watched = postmaster;
@@ -50,16 +49,16 @@ final class ExitWatcher implements AutoCloseable {
         try {
             for (ProcFs.Stat postmaster = next(); postmaster != null; postmaster = next()) {
                 if (!ProcFs.isAlive(postmaster)) {
-                    ended(postmaster);
+                    handleExit(postmaster);
                 }
             }
         } catch (InterruptedException e) {
-            LOG.debug("the postmaster is not watched any more", e);
+            LOG.debug("Stopped watching the postmaster after an interrupt", e);
         }
     }
 
-    /** Waits a period, or for something to watch; null when closed. */
-    @SuppressWarnings("WaitNotInLoop") // The first wait is the period itself; waking early from it is no harm.
+    /** Sleeps for one polling interval, then blocks until there is a postmaster to return. Null after close(). */
+    @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {
         wait(PERIOD_MILLIS);
         while (watched == null && !closed) {
@@ -68,50 +67,50 @@ final class ExitWatcher implements AutoCloseable {
         return closed ? null : watched;
     }
 
-    @SuppressWarnings("ReferenceEquality") // The one that was looked at, not one like it.
-    private void ended(ProcFs.Stat postmaster) throws InterruptedException {
-        Runnable told;
+    @SuppressWarnings("ReferenceEquality") // Compare by identity to see if watch() has set a new postmaster.
+    private void handleExit(ProcFs.Stat postmaster) throws InterruptedException {
+        Runnable listener;
         synchronized (this) {
             if (watched != postmaster) {
                 return;
             }
             watched = null;
-            told = hint;
+            listener = hint;
         }
-        LOG.info("the postmaster {} has ended", postmaster.pid());
+        LOG.info("Postmaster {} has exited", postmaster.pid());
         try {
-            told.run();
+            listener.run();
             killOrphans();
         } catch (RuntimeException e) {
-            LOG.error("the end of the postmaster {} could not be dealt with", postmaster.pid(), e);
+            LOG.error("Failed to handle the exit of postmaster {}", postmaster.pid(), e);
         }
     }
 
     /**
-     * A backend without postmaster may go on committing what it is at, and a stuck one keeps the next postmaster from starting.
-     * One look is not enough: a child that was just forked, or is just ending, can be taken for a postmaster.
+     * Kills orphaned backends, which could still commit or, if stuck, prevent the next postmaster from starting. The
+     * scan is repeated, because a child that is just starting or exiting can be mistaken for a postmaster.
      */
     private void killOrphans() throws InterruptedException {
-        Set<String> told = new HashSet<>();
-        boolean done = areGone(told);
+        Set<String> logged = new HashSet<>();
+        boolean done = killOrphansOnce(logged);
         while (!done) {
-            done = pauseOrHasOther() || areGone(told);
+            done = pauseOrHasOther() || killOrphansOnce(logged);
         }
     }
 
-    /** Kills those that it sees. */
-    private boolean areGone(Set<String> told) {
+    /** Kills the server processes that have outlived their postmaster. Returns true if no server process was found. */
+    private boolean killOrphansOnce(Set<String> logged) {
         ServerProcesses.Living living;
         try {
-            living = processes.look();
+            living = processes.scan();
         } catch (UncheckedIOException e) {
-            LOG.debug("cannot tell whether the postmaster left processes", e);
+            LOG.debug("Cannot check for orphaned PostgreSQL processes", e);
             return false;
         }
         if (living.postmaster().isEmpty()) {
             for (ProcFs.Stat orphan : living.others()) {
-                if (told.add(orphan.id())) {
-                    LOG.warn("killing process {}, which outlived its postmaster", orphan.pid());
+                if (logged.add(orphan.id())) {
+                    LOG.warn("Killing process {}, which outlived its postmaster", orphan.pid());
                 }
                 PgProcess.kill(orphan);
             }
@@ -119,8 +118,8 @@ final class ExitWatcher implements AutoCloseable {
         return living.isNone();
     }
 
-    /** Whether there is another postmaster to watch, or nothing to do any more. */
-    @SuppressWarnings("WaitNotInLoop") // The wait is the period itself; waking early from it is no harm.
+    /** Waits for one polling interval. Returns true if there is a new postmaster to watch or this watcher is closed. */
+    @SuppressWarnings("WaitNotInLoop") // The wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized boolean pauseOrHasOther() throws InterruptedException {
         if (watched == null && !closed) {
             wait(PERIOD_MILLIS);

@@ -17,20 +17,18 @@ import org.pgregent.core.port.PostgresException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Starts and stops the server's processes. */
 public final class PgProcess implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgProcess.class);
     private static final Duration POLL = Duration.ofMillis(20);
 
-    /** A postmaster gives its children 5 s before it kills them. A process that needs longer hangs. */
-    private static final Duration QUIT_PATIENCE = Duration.ofSeconds(6);
+    /** How long an immediate shutdown may take before SIGKILL. The postmaster itself kills its children after 5 s. */
+    private static final Duration QUIT_TIMEOUT = Duration.ofSeconds(6);
 
-    /** An orphan is reaped by process 1 when that finds time; measured: up to 1.8 s, or never. */
-    private static final Duration REAP_PATIENCE = Duration.ofSeconds(3);
+    /** How long to wait for init to reap a zombie postmaster. That took up to 1.8 s in tests; some inits never do. */
+    private static final Duration REAP_TIMEOUT = Duration.ofSeconds(3);
 
-    /** During a fast shutdown, the progress of the WAL senders is compared at this interval. */
-    private static final Duration SENDER_PATIENCE = Duration.ofSeconds(5);
+    private static final Duration SENDER_CHECK_INTERVAL = Duration.ofSeconds(5);
 
     private final Programs programs;
     private final Path dataDir;
@@ -51,7 +49,7 @@ public final class PgProcess implements AutoCloseable {
         watcher.onExit(hint);
     }
 
-    /** The living postmaster, ours or found. If it cannot be looked for, there is none, and {@link #isAnyAlive} says yes. */
+    /** Returns the running postmaster. If /proc is unreadable, it returns empty, but {@link #isAnyAlive} is true. */
     public Optional<ProcFs.Stat> postmaster() {
         ProcFs.Stat mine = known;
         if (mine != null && ProcFs.isAlive(mine)) {
@@ -60,12 +58,12 @@ public final class PgProcess implements AutoCloseable {
         try {
             Optional<ProcFs.Stat> found = byFile();
             if (found.isEmpty()) {
-                found = processes.look().postmaster();
+                found = processes.scan().postmaster();
             }
             found.ifPresent(this::remember);
             return found;
         } catch (UncheckedIOException e) {
-            LOG.warn("cannot look for a postmaster of {}: {}", dataDir, DataFolder.reason(e.getCause()));
+            LOG.warn("Cannot search /proc for the postmaster of {}: {}", dataDir, DataDirectory.reason(e.getCause()));
             return Optional.empty();
         }
     }
@@ -82,13 +80,13 @@ public final class PgProcess implements AutoCloseable {
         watcher.watch(postmaster);
     }
 
-    /** Whether anything of it lives, be it without a postmaster. Also yes if that cannot be told. */
+    /** Whether any server process is running, even without a postmaster. Also true if that cannot be determined. */
     public boolean isAnyAlive() {
         ProcFs.Stat mine = known;
         try {
-            return mine != null && ProcFs.isAlive(mine) || !processes.look().isNone();
+            return mine != null && ProcFs.isAlive(mine) || !processes.scan().isNone();
         } catch (UncheckedIOException e) {
-            LOG.debug("taken for alive", e);
+            LOG.debug("Cannot list processes; assuming that PostgreSQL is running", e);
             return true;
         }
     }
@@ -96,11 +94,11 @@ public final class PgProcess implements AutoCloseable {
     public void requireStopped(String purpose) throws PostgresException {
         if (isAnyAlive()) {
             throw new PostgresException(
-                    "PostgreSQL of " + dataDir + " is running: it must be stopped before " + purpose);
+                    "PostgreSQL in " + dataDir + " is running: it must be stopped before " + purpose);
         }
     }
 
-    /** What postmaster.pid says of the server's state: starting, stopping, ready, standby; empty if nothing. */
+    /** Returns the status in postmaster.pid (starting, stopping, ready or standby), or "" if there is none. */
     public String announcedState() {
         return ServerProcesses.lockFile(dataDir)
                 .filter(lines -> lines.size() >= 8)
@@ -108,20 +106,20 @@ public final class PgProcess implements AutoCloseable {
                 .orElse("");
     }
 
-    /** Returns as soon as the process is there; it has said nothing yet. */
+    /** Launches the postmaster and returns at once, without waiting until it accepts connections. */
     public void start(List<String> arguments, Deadline deadline) throws PostgresException, InterruptedException {
-        // A session of its own: a signal to the agent's process group must not end the server.
+        // Use a separate session, so that a signal to the agent's process group does not stop PostgreSQL.
         start(List.of("setsid"), arguments, deadline);
     }
 
-    /** The same for a server that must not outlive the thread that calls this. */
+    /** Launches a postmaster that the kernel kills when the calling thread exits. */
     public void startBound(List<String> arguments, Deadline deadline) throws PostgresException, InterruptedException {
         start(List.of("setsid", "setpriv", "--pdeathsig", "KILL", "--"), arguments, deadline);
     }
 
     private void start(List<String> how, List<String> arguments, Deadline deadline)
             throws PostgresException, InterruptedException {
-        clearTheWay(deadline);
+        cleanUpDeadPostmaster(deadline);
         String program = programs.find("postgres").toString();
         List<String> command = new ArrayList<>(how);
         command.add(program);
@@ -136,11 +134,11 @@ public final class PgProcess implements AutoCloseable {
             ProcFs.stat(process.pid()).ifPresent(this::remember);
             LOG.info("postmaster pid={}", process.pid());
         } catch (IOException e) {
-            throw new PostgresException("cannot start " + program + ": " + DataFolder.reason(e), e);
+            throw new PostgresException("cannot start " + program + ": " + DataDirectory.reason(e), e);
         }
     }
 
-    /** A full disk below the state directory must not prevent a start. */
+    /** Returns the log file for PostgreSQL's output. If it is not writable (a full disk), the output is discarded. */
     private ProcessBuilder.Redirect output() {
         try {
             log.begin();
@@ -149,7 +147,7 @@ public final class PgProcess implements AutoCloseable {
             LOG.warn(
                     "Cannot write {}, so PostgreSQL's standard error is discarded: {}",
                     log.file(),
-                    DataFolder.reason(e));
+                    DataDirectory.reason(e));
             return ProcessBuilder.Redirect.DISCARD;
         }
     }
@@ -159,55 +157,51 @@ public final class PgProcess implements AutoCloseable {
     }
 
     /**
-     * Ends what a dead postmaster left, and removes its lock files where PostgreSQL would not: it takes a zombie, and any other
-     * process that has got the pid since, for the old postmaster.
+     * Kills the orphans of a dead postmaster and removes stale lock files that PostgreSQL would not remove itself.
+     * PostgreSQL mistakes a zombie, or another process that has reused the pid, for the old postmaster.
      */
-    public void clearTheWay(Deadline deadline) throws PostgresException, InterruptedException {
+    public void cleanUpDeadPostmaster(Deadline deadline) throws PostgresException, InterruptedException {
         if (!killOrphans()) {
-            throw new PostgresException("a postmaster of " + dataDir + " is running already");
+            throw new PostgresException("a postmaster is already running in " + dataDir);
         }
         awaitNone(deadline);
         Optional<List<String>> lock = ServerProcesses.lockFile(dataDir);
         OptionalLong pid = ServerProcesses.pidInFile(dataDir);
         if (lock.isPresent() && pid.isEmpty()) {
-            // A power failure can leave the file empty or full of zeros, and PostgreSQL refuses to start then.
+            // Delete a postmaster.pid without a pid, as left by a power failure, or PostgreSQL would refuse to start.
             removeLocks(List.of(), 0);
         }
         if (lock.isEmpty() || pid.isEmpty() || ProcFs.stat(pid.getAsLong()).isEmpty()) {
             return;
         }
-        Deadline patience = deadline.atMost(REAP_PATIENCE);
-        while (ProcFs.stat(pid.getAsLong()).filter(stat -> !stat.isAlive()).isPresent() && !patience.hasPassed()) {
-            patience.pause(POLL);
+        Deadline reapDeadline = deadline.atMost(REAP_TIMEOUT);
+        while (ProcFs.stat(pid.getAsLong()).filter(stat -> !stat.isAlive()).isPresent() && !reapDeadline.hasPassed()) {
+            reapDeadline.pause(POLL);
         }
-        if (ProcFs.worksIn(pid.getAsLong(), dataDir)) {
-            throw new PostgresException("process " + pid.getAsLong() + ", which postmaster.pid names, works in "
-                    + dataDir + ": it may be a server by another name. End it, or call it postgres");
+        if (ProcFs.hasWorkingDirectory(pid.getAsLong(), dataDir)) {
+            throw new PostgresException(
+                    "process " + pid.getAsLong() + ", named in postmaster.pid, is running in " + dataDir
+                            + ": it may be a server with a different executable name. Stop it, or name the executable postgres");
         }
         if (ProcFs.stat(pid.getAsLong()).isPresent()) {
             removeLocks(lock.get(), pid.getAsLong());
         }
     }
 
-    /**
-     * Kills the processes that have outlived their postmaster.
-     *
-     * @return false if there is a postmaster; nothing is killed then
-     * @throws UncheckedIOException if the processes cannot be listed
-     */
+    /** Kills processes that outlived their postmaster. Returns false, and kills nothing, if a postmaster is running. */
     public boolean killOrphans() {
-        ServerProcesses.Living living = processes.look();
+        ServerProcesses.Living living = processes.scan();
         if (living.postmaster().isPresent()) {
             return false;
         }
         for (ProcFs.Stat orphan : living.others()) {
-            LOG.warn("killing process {}, which outlived its postmaster", orphan.pid());
+            LOG.warn("Killing process {}, which outlived its postmaster", orphan.pid());
             kill(orphan);
         }
         return true;
     }
 
-    /** Only after it is sure that no process of this folder lives. */
+    /** Deletes postmaster.pid and the socket lock file. The caller must ensure that no server process is running. */
     private void removeLocks(List<String> lock, long pid) throws PostgresException {
         LOG.info("Removing the stale postmaster.pid in {}", dataDir);
         try {
@@ -222,22 +216,22 @@ public final class PgProcess implements AutoCloseable {
             }
         } catch (IOException e) {
             throw new PostgresException(
-                    "cannot remove the lock files of a dead postmaster: " + DataFolder.reason(e), e);
+                    "cannot remove the lock files of a dead postmaster: " + DataDirectory.reason(e), e);
         }
     }
 
-    /** Returns when no process of it lives. An immediate stop ends in SIGKILL. */
+    /** Stops PostgreSQL and waits until all its processes have exited. An immediate shutdown escalates to SIGKILL. */
     public void stop(StopMode mode, Deadline deadline) throws PostgresException, InterruptedException {
         Optional<ProcFs.Stat> postmaster = postmaster();
         if (postmaster.isPresent() && mode == StopMode.FAST) {
             signal("INT", postmaster.get(), deadline);
             awaitFastShutdown(postmaster.get(), deadline);
         } else if (postmaster.isPresent()) {
-            askToQuit(postmaster.get(), quitPatience(deadline));
+            requestImmediateShutdown(postmaster.get(), quitDeadline(deadline));
         }
-        // From here on nothing of it has a reason to live: the postmaster goes last, or hangs.
+        // The postmaster has exited or hangs, so any remaining server processes can be killed.
         while (isAnyAlive()) {
-            deadline.require("stopping PostgreSQL: killed what hangs");
+            deadline.require("waiting for the killed PostgreSQL processes to exit");
             killAll();
             deadline.pause(POLL);
         }
@@ -246,9 +240,9 @@ public final class PgProcess implements AutoCloseable {
     private static void awaitFastShutdown(ProcFs.Stat postmaster, Deadline deadline)
             throws PostgresException, InterruptedException {
         Map<ProcessHandle, String> before = Map.of();
-        while (!awaitEnd(postmaster, deadline.atMost(SENDER_PATIENCE))) {
+        while (!awaitExit(postmaster, deadline.atMost(SENDER_CHECK_INTERVAL))) {
             if (deadline.hasPassed()) {
-                throw new PostgresException("PostgreSQL was asked to stop and did not in time");
+                throw new PostgresException("PostgreSQL did not complete its fast shutdown in time");
             }
             Map<ProcessHandle, String> titles = ProcessHandle.of(postmaster.pid()).stream()
                     .flatMap(ProcessHandle::children)
@@ -264,13 +258,13 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
-    /** If it cannot be asked, it is killed without that. */
-    private void askToQuit(ProcFs.Stat postmaster, Deadline patience) throws InterruptedException {
+    /** Requests an immediate shutdown with SIGQUIT. A failure is only logged, because the caller sends SIGKILL next. */
+    private void requestImmediateShutdown(ProcFs.Stat postmaster, Deadline deadline) throws InterruptedException {
         try {
-            signal("QUIT", postmaster, patience);
-            awaitEnd(postmaster, patience);
+            signal("QUIT", postmaster, deadline);
+            awaitExit(postmaster, deadline);
         } catch (PostgresException e) {
-            LOG.warn("killing PostgreSQL, for it cannot be asked to stop: {}", e.getMessage());
+            LOG.warn("Killing PostgreSQL, because SIGQUIT could not be sent: {}", e.getMessage());
         }
     }
 
@@ -280,18 +274,18 @@ public final class PgProcess implements AutoCloseable {
             kill(mine);
         }
         try {
-            processes.look().all().forEach(PgProcess::kill);
+            processes.scan().all().forEach(PgProcess::kill);
         } catch (UncheckedIOException e) {
-            LOG.debug("there may be more to kill", e);
+            LOG.debug("Cannot list the remaining PostgreSQL processes to kill", e);
         }
     }
 
-    private static Deadline quitPatience(Deadline deadline) {
+    private static Deadline quitDeadline(Deadline deadline) {
         Duration half = deadline.left().dividedBy(2);
-        return deadline.atMost(half.compareTo(QUIT_PATIENCE) < 0 ? half : QUIT_PATIENCE);
+        return deadline.atMost(half.compareTo(QUIT_TIMEOUT) < 0 ? half : QUIT_TIMEOUT);
     }
 
-    private static boolean awaitEnd(ProcFs.Stat process, Deadline deadline) throws InterruptedException {
+    private static boolean awaitExit(ProcFs.Stat process, Deadline deadline) throws InterruptedException {
         while (ProcFs.isAlive(process)) {
             if (deadline.hasPassed()) {
                 return false;
@@ -302,26 +296,26 @@ public final class PgProcess implements AutoCloseable {
     }
 
     private void awaitNone(Deadline deadline) throws PostgresException, InterruptedException {
-        while (!processes.look().isNone()) {
-            deadline.require("waiting for the processes of a dead postmaster to end");
+        while (!processes.scan().isNone()) {
+            deadline.require("waiting for the processes of a dead postmaster to exit");
             deadline.pause(POLL);
         }
     }
 
-    /** By PostgreSQL's own program, for Java itself can send two signals only. */
+    /** Sends a signal with {@code pg_ctl kill}, because Java can send only SIGTERM and SIGKILL. */
     public void signal(String name, ProcFs.Stat process, Deadline deadline)
             throws PostgresException, InterruptedException {
         if (!ProcFs.isAlive(process)) {
             return;
         }
         List<String> command = List.of(programs.find("pg_ctl").toString(), "kill", name, Long.toString(process.pid()));
-        Commands.Result result = Commands.run(command, Commands.IN_ENGLISH, deadline);
+        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline);
         if (ProcFs.isAlive(process)) {
             result.orThrow();
         }
     }
 
-    /** SIGKILL, to that very process only. */
+    /** Sends SIGKILL to the process, unless it has exited or its pid has been reused. */
     public static void kill(ProcFs.Stat process) {
         if (ProcFs.isAlive(process)) {
             ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly);

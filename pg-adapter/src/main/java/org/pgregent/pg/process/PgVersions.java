@@ -7,29 +7,28 @@ import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * Which major version brought what this module makes use of; the only place that knows. Versions 13 to 18 are tested. Version 12
- * and newer ones than 18 are served with a warning. Older ones keep recovery settings in a file of their own and are refused.
+ * PostgreSQL features and the major version that introduced each. All version checks of this module belong here.
+ * Versions before 12 use recovery.conf and are refused.
  */
 public enum PgVersions {
-    /** https://www.postgresql.org/docs/13/release-13.html: primary_conninfo and primary_slot_name change with a reload. */
+    /** primary_conninfo and primary_slot_name can be changed by a reload. */
     CONNINFO_RELOADABLE(13),
     /** wal_keep_segments became wal_keep_size. */
     WAL_KEEP_SIZE(13),
-    /** pg_rewind --restore-target-wal. */
+    /** pg_rewind has the option --restore-target-wal. */
     REWIND_RESTORES_WAL(13),
     WAL_STATUS_OF_SLOTS(13),
     SSLPASSWORD(13),
     CHANNEL_BINDING(13),
     SSLCRLDIR(14),
     RESTORE_COMMAND_RELOADABLE(14),
-    /** password_encryption is scram-sha-256 unless configured. */
+    /** password_encryption defaults to scram-sha-256. */
     SCRAM_BY_DEFAULT(14),
-    /** pg_rewind --config-file. */
     REWIND_CONFIG_FILE(15),
     ARCHIVE_LIBRARY(15),
     REQUIRE_AUTH(16),
     SSLNEGOTIATION(17),
-    /** Logical slots that standbys copy by themselves. */
+    /** Standbys can synchronize logical replication slots by themselves. */
     FAILOVER_SLOTS(17);
 
     public static final int OLDEST = 12;
@@ -47,7 +46,6 @@ public enum PgVersions {
         return serverMajor >= major;
     }
 
-    /** A warning for the log; empty if this project's tests run on that version. */
     public static Optional<String> warning(int serverMajor) {
         return serverMajor >= OLDEST_TESTED && serverMajor <= NEWEST_TESTED
                 ? Optional.empty()
@@ -55,21 +53,20 @@ public enum PgVersions {
                         + OLDEST_TESTED + " to " + NEWEST_TESTED);
     }
 
-    /** The major version of a data folder. */
-    public static int ofFolder(Path dataDir) throws PostgresException {
+    public static int ofDataDirectory(Path dataDir) throws PostgresException {
         Path file = dataDir.resolve("PG_VERSION");
         try {
             String text = Files.readString(file).trim();
             int major = Integer.parseInt(text.contains(".") ? text.substring(0, text.indexOf('.')) : text);
             if (major < OLDEST) {
-                throw new PostgresException("the data folder " + dataDir + " is of PostgreSQL " + text + ": only "
-                        + OLDEST + " and later are served");
+                throw new PostgresException("the data directory " + dataDir + " belongs to PostgreSQL " + text
+                        + ": only " + OLDEST + " and later are supported");
             }
             return major;
         } catch (IOException e) {
             throw new PostgresException("cannot read " + file + ": " + e.getMessage(), e);
         } catch (NumberFormatException e) {
-            throw new PostgresException(file + " does not hold a version number", e);
+            throw new PostgresException(file + " does not contain a version number", e);
         }
     }
 }

@@ -14,27 +14,21 @@ import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What Linux tells of processes; {@code man 5 proc}. */
+/** Reads process information from Linux's /proc file system; see proc(5). */
 public final class ProcFs {
 
     private static final Logger LOG = LoggerFactory.getLogger(ProcFs.class);
     private static final Path PROC = Path.of("/proc");
 
-    /** Stays open, so that the time can be told without a free file descriptor. */
+    /** /proc/uptime is kept open, so that the clock works even when no file descriptor is free. */
     private static RandomAccessFile uptime;
 
     private ProcFs() {}
 
-    /**
-     * A line of {@code /proc/PID/stat}.
-     *
-     * @param name the first 15 characters of the program's file name
-     * @param state one letter
-     * @param startTicks when it started; with the pid this names a process for as long as the machine is up
-     */
+    /** Fields of {@code /proc/PID/stat}. The pid and {@code startTicks} identify a process until the next reboot. */
     public record Stat(long pid, String name, char state, long parent, long session, long startTicks) {
 
-        /** A zombie holds its pid and nothing else. ProcessHandle would call it alive. */
+        /** Whether the process is running. Unlike {@code ProcessHandle.isAlive}, this is false for a zombie. */
         public boolean isAlive() {
             return state != 'Z' && state != 'X' && state != 'x';
         }
@@ -48,11 +42,7 @@ public final class ProcFs {
         }
     }
 
-    /**
-     * Empty if there is no such process.
-     *
-     * @throws UncheckedIOException if it is there and cannot be read, for lack of a file descriptor for example
-     */
+    /** Returns empty if the process does not exist. Throws {@link UncheckedIOException} if it cannot be read. */
     public static Optional<Stat> stat(long pid) {
         return stat(PROC, pid);
     }
@@ -62,15 +52,15 @@ public final class ProcFs {
         try {
             return Optional.of(parse(Files.readString(process.resolve("stat"), StandardCharsets.ISO_8859_1)));
         } catch (IOException e) {
-            // A process that ends while it is read fails with ESRCH, which Java tells by a translated text only.
+            // If the process exits during the read, Java shows ESRCH only as localized text, so check /proc again.
             if (isGoneOrForeign(process)) {
                 return Optional.empty();
             }
-            throw new UncheckedIOException("cannot tell whether process " + pid + " lives", e);
+            throw new UncheckedIOException("cannot determine whether process " + pid + " is running", e);
         }
     }
 
-    /** Takes no descriptor. Some machines hide what the processes of other users are ({@code hidepid}). */
+    /** Whether the process has exited or belongs to another user (see hidepid). Needs no free file descriptor. */
     private static boolean isGoneOrForeign(Path process) {
         try {
             return !Files.getAttribute(process, "unix:uid")
@@ -82,19 +72,19 @@ public final class ProcFs {
         }
     }
 
-    /** Whether that very process, not another one of the same pid, lives. It does as long as that cannot be told. */
+    /** Whether the process with this pid and start time is still running. Also true if that cannot be determined. */
     public static boolean isAlive(Stat process) {
         try {
             return stat(process.pid())
                     .filter(now -> now.startTicks() == process.startTicks() && now.isAlive())
                     .isPresent();
         } catch (UncheckedIOException e) {
-            LOG.debug("taken for alive", e);
+            LOG.debug("Cannot read the state of process {}; assuming that it is running", process.pid(), e);
             return true;
         }
     }
 
-    /** The name may contain blanks and parentheses, so it ends at the last one. */
+    /** The process name in /proc/PID/stat may contain spaces and parentheses, so it ends at the last ')'. */
     static Stat parse(String line) {
         int open = line.indexOf('(');
         int close = line.lastIndexOf(')');
@@ -112,9 +102,9 @@ public final class ProcFs {
     }
 
     /**
-     * All that live now, as far as they hold still while being looked at.
+     * Returns all running processes. Those that start or exit during the scan may be missing.
      *
-     * @throws UncheckedIOException if that cannot be told
+     * @throws UncheckedIOException if /proc cannot be read
      */
     public static List<Stat> all() {
         List<Stat> found = new ArrayList<>();
@@ -130,16 +120,16 @@ public final class ProcFs {
         return found;
     }
 
-    /** Whether its current folder is this one; false also if we may not look, for then it is not ours. Takes no descriptor. */
-    public static boolean worksIn(long pid, Path folder) {
+    /** Whether the process runs in this directory; false for another user's process. Needs no file descriptor. */
+    public static boolean hasWorkingDirectory(long pid, Path directory) {
         try {
-            return Files.isSameFile(PROC.resolve(pid + "/cwd"), folder);
+            return Files.isSameFile(PROC.resolve(pid + "/cwd"), directory);
         } catch (IOException goneOrForeign) {
             return false;
         }
     }
 
-    /** The command line, or the title a process gave itself; empty if it has none or we may not look. */
+    /** Returns the command line or process title, or an empty string if there is none or it is unreadable. */
     public static String title(long pid) {
         try {
             return Files.readString(PROC.resolve(pid + "/cmdline"), StandardCharsets.ISO_8859_1)
@@ -150,19 +140,19 @@ public final class ProcFs {
         }
     }
 
-    /** Since the machine started, sleep included, in steps of 10 ms. */
+    /** Returns the time since boot, including time in suspend, with a resolution of 10 ms. */
     static synchronized long uptimeMillis() {
         try {
             return parseUptime(uptimeLine());
         } catch (IOException e) {
-            // What provides the file in a container may have been restarted.
-            LOG.debug("opening /proc/uptime again", e);
+            // Reopen /proc/uptime: in a container, its provider (lxcfs, for example) may have restarted.
+            LOG.debug("Reopening /proc/uptime after a read error", e);
             uptime = null;
         }
         try {
             return parseUptime(uptimeLine());
         } catch (IOException e) {
-            throw new UncheckedIOException("cannot read /proc/uptime, and without it no safe time can be told", e);
+            throw new UncheckedIOException("cannot read /proc/uptime, which is the clock for lease deadlines", e);
         }
     }
 

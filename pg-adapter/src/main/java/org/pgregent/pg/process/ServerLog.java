@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What the server says before it has a log of its own, or for as long as it runs where {@code logging_collector} is off. It
- * outlives the agent, so it cannot write into the agent's log.
+ * The file that receives PostgreSQL's standard output and error: startup messages, or the whole log if
+ * {@code logging_collector} is off. The server cannot write to the agent's log, because it may outlive the agent.
  */
 public final class ServerLog {
 
@@ -37,7 +37,6 @@ public final class ServerLog {
         return file;
     }
 
-    /** Before the server is started. */
     synchronized void begin() throws IOException {
         if (isLarge()) {
             Files.move(file, former, StandardCopyOption.REPLACE_EXISTING);
@@ -47,23 +46,26 @@ public final class ServerLog {
         }
     }
 
-    /** While the server writes to it, which it always does at the end. A line written in this very moment may be lost. */
-    public synchronized void keepSmall() {
+    /** Truncates the server log if it exceeds the size limit. A line that PostgreSQL writes meanwhile may be lost. */
+    public synchronized void truncateIfLarge() {
         try {
             if (!isLarge()) {
                 return;
             }
             try (FileChannel log = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
-                keepEnd(log);
+                saveTail(log);
                 log.truncate(0);
             }
         } catch (IOException e) {
-            LOG.warn("{} grows: {}", file, DataFolder.reason(e));
+            LOG.warn("Cannot truncate the server log {}, so it keeps growing: {}", file, DataDirectory.reason(e));
         }
     }
 
-    /** No more than the limit, for the caller has little time. On a full disk the log is cut, too. */
-    private void keepEnd(FileChannel log) {
+    /**
+     * Copies the tail of the log to the ".1" file, at most {@link #LIMIT_BYTES} so as not to delay the HA cycle. A
+     * failure is only logged, so that the log is truncated on a full disk too.
+     */
+    private void saveTail(FileChannel log) {
         try {
             Files.deleteIfExists(former);
             Files.createFile(former, PosixFilePermissions.asFileAttribute(AtomicFiles.PRIVATE_FILE));
@@ -71,7 +73,10 @@ public final class ServerLog {
                 log.transferTo(log.size() - LIMIT_BYTES, LIMIT_BYTES, kept);
             }
         } catch (IOException e) {
-            LOG.warn("the end of {} is not kept: {}", file, DataFolder.reason(e));
+            LOG.warn(
+                    "Cannot save the tail of the server log {} before truncating it: {}",
+                    file,
+                    DataDirectory.reason(e));
         }
     }
 
@@ -79,8 +84,8 @@ public final class ServerLog {
         return Files.exists(file) && Files.size(file) > LIMIT_BYTES;
     }
 
-    /** The last lines, without those that follow every failure and would hide its cause. */
-    public String lastWords() {
+    /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
+    public String tail() {
         try {
             List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1).stream()
                     .filter(AFTERMATH.asPredicate().negate())
@@ -88,7 +93,7 @@ public final class ServerLog {
             List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
             return String.join(" | ", last) + " (more in " + file + ")";
         } catch (IOException e) {
-            return "(and its output cannot be read: " + e.getMessage() + ")";
+            return "(the server log cannot be read: " + e.getMessage() + ")";
         }
     }
 }

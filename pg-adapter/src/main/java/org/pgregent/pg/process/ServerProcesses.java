@@ -15,32 +15,29 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The living processes of one data folder's server. They are known by what Linux tells of them: their program's name and their
- * current folder, for every server process works in its data folder. A pid in a file alone does not count, because another
- * process may have it by now.
+ * Finds the server processes of one data directory in /proc, by their program name and working directory. The pid in
+ * postmaster.pid is not enough, because it may have been reused.
  */
 public final class ServerProcesses {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServerProcesses.class);
 
-    /** What the postmaster's children call themselves; the postmaster keeps its command line. */
+    /** The prefix of the process titles of the postmaster's children. The postmaster itself keeps its command line. */
     private static final String CHILD_TITLE = "postgres: ";
 
     private final Path dataDir;
     private final Set<String> names;
 
-    /** @param serverName what our own program is called; it may run another, and others start the server by its usual names */
+    /**
+     * @param serverName the configured name of the postgres executable; the standard names are recognized too, because
+     *     it may be a wrapper script, or another tool may have started the server
+     */
     public ServerProcesses(Path dataDir, String serverName) {
         this.dataDir = dataDir;
         this.names = Stream.of(serverName, "postgres", "postmaster").collect(Collectors.toSet());
     }
 
-    /**
-     * What lives.
-     *
-     * @param postmaster or a server in single-user mode
-     * @param others the rest: its children, or what a dead postmaster left behind
-     */
+    /** The running server processes. A server in single-user mode counts as the postmaster. */
     public record Living(Optional<ProcFs.Stat> postmaster, List<ProcFs.Stat> others) {
         public Living {
             others = List.copyOf(others);
@@ -57,7 +54,7 @@ public final class ServerProcesses {
         }
     }
 
-    public Living look() {
+    public Living scan() {
         List<ProcFs.Stat> servers = ProcFs.all().stream().filter(this::isOurs).toList();
         Optional<ProcFs.Stat> postmaster = postmasterOf(servers);
         return new Living(
@@ -75,7 +72,7 @@ public final class ServerProcesses {
         if (byFile.isPresent()) {
             return byFile;
         }
-        // The file may be missing: not written yet, or deleted.
+        // postmaster.pid may be deleted or not yet written, so identify the postmaster by its parent and process title.
         Set<Long> pids = servers.stream().map(ProcFs.Stat::pid).collect(Collectors.toSet());
         return servers.stream()
                 .filter(stat -> !pids.contains(stat.parent()))
@@ -84,10 +81,10 @@ public final class ServerProcesses {
     }
 
     boolean isOurs(ProcFs.Stat stat) {
-        return names.contains(stat.name()) && ProcFs.worksIn(stat.pid(), dataDir);
+        return names.contains(stat.name()) && ProcFs.hasWorkingDirectory(stat.pid(), dataDir);
     }
 
-    /** The first line of postmaster.pid; single-user mode writes it with a minus sign. */
+    /** Returns the pid in the first line of postmaster.pid, without the minus sign that single-user mode writes. */
     public static OptionalLong pidInFile(Path dataDir) {
         Optional<List<String>> lines = lockFile(dataDir);
         if (lines.isEmpty() || lines.get().isEmpty()) {
@@ -96,19 +93,18 @@ public final class ServerProcesses {
         try {
             return OptionalLong.of(Math.abs(Long.parseLong(lines.get().get(0).trim())));
         } catch (NumberFormatException e) {
-            LOG.debug("postmaster.pid in {} holds no pid", dataDir, e);
+            LOG.debug("postmaster.pid in {} contains no pid", dataDir, e);
             return OptionalLong.empty();
         }
     }
 
-    /** The lines of postmaster.pid, if it is there. */
     static Optional<List<String>> lockFile(Path dataDir) {
         try {
             return Optional.of(Files.readAllLines(dataDir.resolve("postmaster.pid")));
         } catch (NoSuchFileException none) {
             return Optional.empty();
         } catch (IOException e) {
-            LOG.debug("cannot read postmaster.pid in {}", dataDir, e);
+            LOG.debug("Cannot read postmaster.pid in {}", dataDir, e);
             return Optional.empty();
         }
     }

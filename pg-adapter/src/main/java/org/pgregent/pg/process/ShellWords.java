@@ -3,7 +3,7 @@ package org.pgregent.pg.process;
 import java.util.ArrayList;
 import java.util.List;
 
-/** A command as a user writes it, taken apart as a POSIX shell would, without anything else that a shell does. */
+/** Splits a command line into arguments by POSIX shell quoting rules. It performs no expansion or redirection. */
 final class ShellWords {
 
     private final String text;
@@ -15,7 +15,6 @@ final class ShellWords {
         this.text = text;
     }
 
-    /** @throws IllegalArgumentException if a quote is not closed, or nothing follows the last backslash */
     static List<String> split(String text) {
         return new ShellWords(text).split();
     }
@@ -34,7 +33,7 @@ final class ShellWords {
         return List.copyOf(words);
     }
 
-    /** Returns where the last character taken is. */
+    /** Consumes one character, escape sequence or quoted string, and returns the index of its last character. */
     private int take(char c, int at) {
         if (c == '\'') {
             int end = text.indexOf('\'', at + 1);
@@ -44,7 +43,7 @@ final class ShellWords {
         } else if (c == '"') {
             return takeQuoted(at + 1);
         } else if (c == '\\') {
-            require(at + 1 < text.length(), "it ends with a backslash");
+            require(at + 1 < text.length(), "there is a trailing backslash");
             word.append(text.charAt(at + 1));
             return at + 1;
         }
@@ -52,7 +51,7 @@ final class ShellWords {
         return at;
     }
 
-    /** In double quotes a backslash protects a quote and itself; before anything else it stands for itself. */
+    /** Consumes a double-quoted string, in which a backslash escapes only a double quote or another backslash. */
     private int takeQuoted(int start) {
         for (int at = start; at < text.length(); at++) {
             char c = text.charAt(at);

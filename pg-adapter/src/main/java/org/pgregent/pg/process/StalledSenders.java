@@ -9,9 +9,9 @@ import java.util.regex.Pattern;
 import org.pgregent.core.model.Lsn;
 
 /**
- * Finds the WAL senders that hold up a fast shutdown. PostgreSQL writes its shutdown checkpoint only after all logical subscribers have
- * confirmed the last change and all other receivers read their WAL, and some never do. The server accepts no session by then, so
- * only the process titles show the progress.
+ * Finds the WAL senders that block a fast shutdown. PostgreSQL writes its shutdown checkpoint only after all logical
+ * subscribers have confirmed the last change and all other receivers have read their WAL, and some never do. The server
+ * accepts no connections by then, so only the process titles show the progress.
  */
 final class StalledSenders {
     private static final Pattern SENDER = Pattern.compile("postgres: (?:.*: )?walsender .*");
@@ -20,10 +20,8 @@ final class StalledSenders {
     private StalledSenders() {}
 
     /**
-     * The senders whose title has not changed, except those that have sent the most WAL: their standbys must get the shutdown
-     * checkpoint. If no title shows a position, they cannot be told apart, and none is returned.
-     *
-     * @param before the titles of the server's processes some seconds ago
+     * Returns the stalled WAL senders: those whose process title is the same in both snapshots. Senders at the highest
+     * LSN are excluded, as their standbys need the shutdown checkpoint. Returns none if no title shows an LSN.
      */
     static <P> List<P> among(Map<P, String> before, Map<P, String> now) {
         Optional<Lsn> furthest =

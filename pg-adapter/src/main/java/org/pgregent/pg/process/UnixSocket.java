@@ -11,7 +11,7 @@ import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.SocketChannel;
 
-/** A socket in the file system in the shape the driver knows. Java's own channels for them have neither that shape nor timeouts. */
+/** Adapts a Unix-domain {@link SocketChannel} to the JDBC driver's {@link Socket} API, and adds timeouts. */
 final class UnixSocket extends Socket {
 
     private static final int BUFFER = 65_536;
@@ -21,7 +21,6 @@ final class UnixSocket extends Socket {
     private final Selector writable;
     private volatile int timeoutMillis;
 
-    /** @param channel connected */
     UnixSocket(SocketChannel channel) throws IOException {
         this.channel = channel;
         channel.configureBlocking(false);
@@ -79,22 +78,22 @@ final class UnixSocket extends Socket {
         int limit = timeoutMillis;
         long left = limit - (System.nanoTime() - started) / 1_000_000;
         if (limit > 0 && left <= 0) {
-            throw new SocketTimeoutException("no answer within " + limit + " ms");
+            throw new SocketTimeoutException("PostgreSQL did not respond within " + limit + " ms");
         }
         try {
             selector.select(limit == 0 ? 0 : left);
             selector.selectedKeys().clear();
         } catch (ClosedSelectorException e) {
-            throw new IOException("closed while waiting for PostgreSQL", e);
+            throw new IOException("the socket was closed while waiting for PostgreSQL", e);
         }
         if (Thread.currentThread().isInterrupted()) {
-            // After an interrupt the loop would not pause any more, and the answer is not wanted.
+            // Give up, because select() returns at once on an interrupted thread, and the caller would loop forever.
             close();
             throw new IOException("interrupted while waiting for PostgreSQL");
         }
     }
 
-    /** From another thread, too: a waiting thread is woken and finds the channel closed. */
+    /** Closes the socket. Any thread may call this; a thread blocked in a read or write wakes up and fails. */
     @Override
     public synchronized void close() throws IOException {
         channel.close();
@@ -122,7 +121,7 @@ final class UnixSocket extends Socket {
         return timeoutMillis;
     }
 
-    // What follows is about networks, and the driver asks for it all the same.
+    // The following TCP options do not apply to a Unix-domain socket, but the JDBC driver uses them anyway.
 
     @Override
     public void setTcpNoDelay(boolean on) {}

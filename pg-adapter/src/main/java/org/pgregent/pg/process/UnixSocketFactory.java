@@ -15,19 +15,18 @@ import java.util.Properties;
 import javax.net.SocketFactory;
 
 /**
- * Connects the driver to a server on this machine through its socket in the file system, where PostgreSQL knows by itself which
- * user of the system asks. The driver makes one by its name and an argument, so it is public.
+ * Connects the JDBC driver to a local server through a Unix-domain socket, which allows peer authentication. The class
+ * is public because the driver instantiates it by reflection.
  */
 public final class UnixSocketFactory extends SocketFactory {
 
     private final Path socket;
 
-    /** @param socket the path of the socket, as the driver hands it over */
     public UnixSocketFactory(String socket) {
         this.socket = Path.of(socket);
     }
 
-    /** The first socket of the server that runs in the data folder; empty if it has none. */
+    /** Returns the first Unix-domain socket of the server, as listed in postmaster.pid, or empty if it has none. */
     public static Optional<Path> of(Path dataDir) throws IOException {
         Path file = dataDir.resolve("postmaster.pid");
         List<String> lines = Files.exists(file) ? Files.readAllLines(file) : List.of();
@@ -37,29 +36,28 @@ public final class UnixSocketFactory extends SocketFactory {
                 : Optional.empty();
     }
 
-    /** Makes the driver connect there, whatever host its URL names. */
     public static void use(Path socket, Properties connection) {
         connection.setProperty("socketFactory", UnixSocketFactory.class.getName());
         connection.setProperty("socketFactoryArg", socket.toString());
-        // There is no TLS on such a socket, whatever is wanted elsewhere.
+        // PostgreSQL supports no encryption on Unix-domain sockets, so override any configured mode.
         connection.setProperty("sslmode", "disable");
         connection.setProperty("gssEncMode", "disable");
     }
 
-    /** Connected already: an address of a host, which the driver would connect it to, means nothing here. */
+    /** Returns a socket that is already connected, so that the driver does not try to connect it to a TCP address. */
     @Override
     public Socket createSocket() throws IOException {
         SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX);
         try {
-            // It would wait without limit for a server that hangs, once as many others wait as may.
+            // A blocking connect would wait forever if the server hangs and its listen backlog is full.
             channel.configureBlocking(false);
             if (!channel.connect(UnixDomainSocketAddress.of(socket))) {
-                throw new IOException("its server accepts none, and too many wait already");
+                throw new IOException("the server is not accepting connections, and its listen backlog is full");
             }
             return new UnixSocket(channel);
         } catch (IOException e) {
             channel.close();
-            ConnectException refused = new ConnectException("no connection to " + socket + ": " + e.getMessage());
+            ConnectException refused = new ConnectException("cannot connect to " + socket + ": " + e.getMessage());
             refused.initCause(e);
             throw refused;
         }

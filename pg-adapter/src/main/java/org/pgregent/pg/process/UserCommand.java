@@ -12,12 +12,12 @@ import java.util.function.BooleanSupplier;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * A command from the configuration, running in a session of its own. What it says goes where this process's own output goes,
- * not through this process: it may live longer.
+ * A user-configured command that runs in its own session. It inherits the agent's standard output and error instead of
+ * writing to a pipe, because it may outlive the agent.
  */
 public final class UserCommand {
 
-    private static final long LOOK_MILLIS = 50;
+    private static final long POLL_MILLIS = 50;
 
     private final Process process;
 
@@ -25,15 +25,10 @@ public final class UserCommand {
         this.process = process;
     }
 
-    /**
-     * @param command as the user wrote it
-     * @param arguments put behind it
-     * @throws PostgresException if it cannot be read or there is no such program
-     */
     public static UserCommand start(String command, List<String> arguments, Map<String, String> environment)
             throws PostgresException {
         List<String> words = new ArrayList<>(List.of("setsid"));
-        words.addAll(words(command));
+        words.addAll(splitArguments(command));
         words.addAll(arguments);
         ProcessBuilder builder = new ProcessBuilder(words)
                 .redirectInput(Redirect.from(new File("/dev/null")))
@@ -48,7 +43,7 @@ public final class UserCommand {
         }
     }
 
-    public static List<String> words(String command) throws PostgresException {
+    public static List<String> splitArguments(String command) throws PostgresException {
         try {
             List<String> words = ShellWords.split(command);
             if (words.isEmpty()) {
@@ -56,7 +51,7 @@ public final class UserCommand {
             }
             return words;
         } catch (IllegalArgumentException e) {
-            throw new PostgresException("a command cannot be read: " + e.getMessage(), e);
+            throw new PostgresException("cannot parse the command: " + e.getMessage(), e);
         }
     }
 
@@ -64,24 +59,23 @@ public final class UserCommand {
         return process.waitFor();
     }
 
-    /** The exit code; empty if it was ended because that became true, or was to be waited for no longer. */
-    public OptionalInt await(BooleanSupplier enough) throws InterruptedException {
+    /** Returns the exit code. If {@code shouldAbort} becomes true first, kills the command and returns empty. */
+    public OptionalInt await(BooleanSupplier shouldAbort) throws InterruptedException {
         try {
-            while (!enough.getAsBoolean()) {
-                if (process.waitFor(LOOK_MILLIS, TimeUnit.MILLISECONDS)) {
+            while (!shouldAbort.getAsBoolean()) {
+                if (process.waitFor(POLL_MILLIS, TimeUnit.MILLISECONDS)) {
                     return OptionalInt.of(process.exitValue());
                 }
             }
             return OptionalInt.empty();
         } finally {
             if (process.isAlive()) {
-                end();
+                kill();
             }
         }
     }
 
-    /** Kills it and all that it started, and returns when none of that lives. */
-    public void end() {
-        Commands.endSession(process);
+    public void kill() {
+        Commands.killSessionAndWait(process);
     }
 }

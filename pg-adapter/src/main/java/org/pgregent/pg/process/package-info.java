@@ -1,2 +1,2 @@
-/** Processes, commands and files of this machine, PostgreSQL's among them. */
+/** Manages local processes, commands and the data directory. Internal API. */
 package org.pgregent.pg.process;

@@ -27,7 +27,7 @@ class ClientGateTest {
                         "local all all reject",
                         "host all all all reject");
         assertThat(ClientGate.withoutGate(gate + RULES)).isEqualTo(RULES);
-        assertThat(ClientGate.isUnderstood(RULES)).isTrue();
+        assertThat(ClientGate.canAnalyze(RULES)).isTrue();
     }
 
     @ParameterizedTest
@@ -39,6 +39,6 @@ class ClientGateTest {
                 "include more.conf"
             })
     void rulesThatMayHideTheAgentsUserAreLeftAlone(String rule) {
-        assertThat(ClientGate.isUnderstood(RULES + rule)).isFalse();
+        assertThat(ClientGate.canAnalyze(RULES + rule)).isFalse();
     }
 }

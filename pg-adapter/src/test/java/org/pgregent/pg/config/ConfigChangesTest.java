@@ -14,7 +14,7 @@ class ConfigChangesTest {
     private static final GucType TIME = new GucType("integer", "ms");
 
     @Test
-    void tellsWhatAReloadChangesAndNothingElse() {
+    void reportsOnlyParametersThatAReloadChanges() {
         List<Row> rows = List.of(
                 new Row("work_mem", "4096", MEMORY, "default", "7MB"),
                 new Row("maintenance_work_mem", "65536", MEMORY, "configuration file", "64MB"),

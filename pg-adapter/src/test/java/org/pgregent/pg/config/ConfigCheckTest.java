@@ -5,14 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
-import org.pgregent.pg.config.ConfigCheck.Complaint;
 import org.pgregent.pg.config.ConfigCheck.Limit;
+import org.pgregent.pg.config.ConfigCheck.ParameterError;
 
 class ConfigCheckTest {
 
     @Test
-    void readsWhatTheServerComplainsAbout() {
-        List<Complaint> complaints = ConfigCheck.read("""
+    void parsesTheServersParameterErrors() {
+        List<ParameterError> complaints = ConfigCheck.read("""
                 LOG:  unrecognized configuration parameter "foo" in file "/x" line 3
                 LOG:  5 kB is outside the valid range for parameter "work_mem" (64 .. 2147483647)
                 LOG:  5 8kB is outside the valid range for parameter "shared_buffers" (16 .. 1073741823)
@@ -25,7 +25,7 @@ class ConfigCheckTest {
                 FATAL:  configuration file "/x" contains errors
                 """.lines().toList());
         assertThat(complaints)
-                .extracting(Complaint::name)
+                .extracting(ParameterError::name)
                 .containsExactly(
                         "foo",
                         "work_mem",
@@ -36,7 +36,7 @@ class ConfigCheckTest {
                         "timezone",
                         "autovacuum");
         assertThat(complaints)
-                .extracting(Complaint::nearest)
+                .extracting(ParameterError::nearest)
                 .containsExactly(
                         Optional.empty(),
                         Optional.of(new Limit("64kB", true)),

@@ -12,8 +12,8 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.pg.PgFixture;
-import org.pgregent.pg.config.ConfigCheck.Complaint;
 import org.pgregent.pg.config.ConfigCheck.Limit;
+import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
 
 class ConfigPlanTest {
@@ -28,7 +28,7 @@ class ConfigPlanTest {
     }
 
     @Test
-    void theNodesOwnParametersWinButForTheControlledOnes() {
+    void localParametersOverrideDynamicOnesExceptControlledOnes() {
         Map<String, String> cluster = Map.of("shared_buffers", "1GB", "work_mem", "1MB", "wal_keep_size", "32MB");
         assertThat(plan(cluster, Map.of(), RunAs.PRIMARY).parameters())
                 .containsEntry("shared_buffers", "16MB")
@@ -41,14 +41,14 @@ class ConfigPlanTest {
                 .containsEntry("hba_file", "/srv/data/own.conf");
     }
 
-    /** Without a synchronous mode the agent treats {@code synchronous_standby_names} like any other parameter. */
+    /** With synchronous_mode off, the agent treats {@code synchronous_standby_names} like any other parameter. */
     @Test
-    void theNodesOwnSynchronousStandbysWin() {
+    void localSynchronousStandbyNamesOverrideDynamicOnes() {
         PgConfig own = new PgConfig(
                 config.scope(),
                 config.name(),
                 config.network(),
-                config.folders(),
+                config.directories(),
                 config.authentication(),
                 config.database(),
                 new TreeMap<>(Map.of("synchronous_standby_names", "mine")),
@@ -66,7 +66,7 @@ class ConfigPlanTest {
     }
 
     @Test
-    void aRolesParametersComeLast() {
+    void roleSpecificParametersTakePrecedence() {
         Map<String, Object> dynamic = Map.of(
                 "parameters_primary", Map.of("Shared_Buffers", "64MB", "max_connections", 500),
                 "parameters_replica", Map.of("shared_buffers", "32MB", "wal_keep_size", "1GB", "work_mem", 64));
@@ -89,7 +89,7 @@ class ConfigPlanTest {
     }
 
     @Test
-    void aRolesRulesTakeThePlaceOfAllOthers() {
+    void roleSpecificHbaAndIdentRulesReplaceAllOthers() {
         PostgresSettings settings = new PostgresSettings(
                 new TreeMap<>(),
                 Map.of("pg_hba_replica", List.of("r"), "pg_ident", List.of("i"), "pg_ident_primary", List.of("p")),
@@ -104,7 +104,7 @@ class ConfigPlanTest {
                         .warnings())
                 .singleElement()
                 .asString()
-                .startsWith("postgresql.pg_hba_primary is not there, and no postgresql.pg_hba either");
+                .startsWith("postgresql.pg_hba_primary is not set, and postgresql.pg_hba is not set either");
     }
 
     @Test
@@ -132,9 +132,9 @@ class ConfigPlanTest {
                 .doesNotContainKey("primary_conninfo");
     }
 
-    /** This standby's own {@code pg_hba} rules may have changed before those of its primary. */
+    /** The standby's local {@code pg_hba} rules may differ from the primary's, so only cluster-wide rules count. */
     @Test
-    void aStandbyRefusesToSendItsPasswordInClearOnlyByTheClustersRules() {
+    void aStandbyRefusesCleartextAuthOnlyBasedOnClusterWideRules() {
         List<String> hashed = List.of("host all all all scram-sha-256");
         List<String> clear = List.of("host all all all scram-sha-256", "host replication all all password");
         assertThat(conninfo(config, hashed, Map.of(), 16)).contains(" require_auth=!password ");
@@ -156,19 +156,19 @@ class ConfigPlanTest {
     }
 
     @Test
-    void whatTheServerRefusesIsMendedOrLeftOut() {
+    void rejectedParametersAreCorrectedOrRemoved() {
         ConfigPlan plan = plan(
                 Map.of("max_connections", "1000000", "work_mem", "5kB", "jit", "perhaps", "archive_command", "s3cret"),
                 Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "soon")),
                 STANDBY);
-        ConfigPlan mended = plan.mended(List.of(
-                new Complaint("max_connections", "too many", Optional.of(new Limit("262143", false))),
-                new Complaint("work_mem", "too low", Optional.of(new Limit("64kB", true))),
-                new Complaint("jit", "requires a Boolean value", Optional.empty()),
-                new Complaint("archive_command", "\"s3cret\"", Optional.empty()),
-                new Complaint("recovery_min_apply_delay", "invalid", Optional.empty()),
-                new Complaint("port", "what now", Optional.empty()),
-                new Complaint("of_another_file", "unknown", Optional.empty())));
+        ConfigPlan mended = plan.corrected(List.of(
+                new ParameterError("max_connections", "too many", Optional.of(new Limit("262143", false))),
+                new ParameterError("work_mem", "too low", Optional.of(new Limit("64kB", true))),
+                new ParameterError("jit", "requires a Boolean value", Optional.empty()),
+                new ParameterError("archive_command", "\"s3cret\"", Optional.empty()),
+                new ParameterError("recovery_min_apply_delay", "invalid", Optional.empty()),
+                new ParameterError("port", "what now", Optional.empty()),
+                new ParameterError("of_another_file", "unknown", Optional.empty())));
         assertThat(mended.parameters())
                 .containsEntry("max_connections", "100")
                 .containsEntry("work_mem", "64kB")
@@ -183,7 +183,7 @@ class ConfigPlanTest {
                         "Removing unexpected parameter=jit value=perhaps from the config (requires a Boolean value)",
                         "Removing unexpected parameter=archive_command value=(hidden) from the config",
                         "Removing unexpected parameter=recovery_min_apply_delay value=soon from the config (invalid)");
-        assertThat(mended.mended(List.of(new Complaint("port", "", Optional.empty()))))
+        assertThat(mended.corrected(List.of(new ParameterError("port", "", Optional.empty()))))
                 .isEqualTo(mended);
     }
 

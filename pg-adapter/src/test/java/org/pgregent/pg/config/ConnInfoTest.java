@@ -22,14 +22,14 @@ class ConnInfoTest {
     private static final Upstream LEADER = new Upstream(new NodeName("n1"), "10.0.0.1", 5433, "app db");
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgPass passwords(Authentication users) {
-        return new PgPass(PgFixture.config(folder, "n2", 5432, users).folders(), users);
+        return new PgPass(PgFixture.config(tempDir, "n2", 5432, users).directories(), users);
     }
 
     @Test
-    void whatWasWrittenIsReadAgain() {
+    void roundTrips() {
         Map<String, String> keys = new TreeMap<>(Map.of("a", "", "b", "two words", "c", "it's \\ all", "d", "plain"));
         assertThat(ConnInfo.render(keys)).isEqualTo("a='' b='two words' c='it\\'s \\\\ all' d=plain");
         assertThat(ConnInfo.parse(ConnInfo.render(keys))).isEqualTo(keys);
@@ -66,7 +66,7 @@ class ConnInfoTest {
     }
 
     @Test
-    void theKerberosServiceIsToldInEveryWay() throws Exception {
+    void krbsrvnameIsPassedInConninfoAndEnvironment() throws Exception {
         Credentials user = new Credentials("replicator", Optional.empty(), Map.of("krbsrvname", "pg"));
         PgPass file = passwords(new Authentication(user, user, user));
 

@@ -28,76 +28,78 @@ import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.process.Deadline;
 
-/** Finds out where the local server listens after its address was changed in the configuration. */
+/** Tests connections to the local server: the address after a configuration change, and cleartext passwords. */
 public class ConnectionsTest {
 
     private static final int STARTUP = 3 << 16;
     private static final int CLEAR_PASSWORD = 3;
 
     @TempDir
-    private Path folder;
+    private Path tempDir;
 
     @Test
-    void theServerIsAskedWhereItWasToldToListen() throws Exception {
-        PgConfig config = PgFixture.config(folder, "n1", 5432, PgFixture.USERS);
-        Connections connections = new Connections(config, new PgPass(config.folders(), config.authentication()));
+    void connectsToTheAddressThatTheServerWasStartedWith() throws Exception {
+        PgConfig config = PgFixture.config(tempDir, "n1", 5432, PgFixture.USERS);
+        Connections connections = new Connections(config, new PgPass(config.directories(), config.authentication()));
         HostPort wanted = config.network().local();
         assertThat(connections.here()).isEqualTo(wanted);
-        assertThat(connections.isWhereWanted()).isTrue();
+        assertThat(connections.listensAsConfigured()).isTrue();
 
         Path lock = Files.createDirectories(config.dataDir()).resolve("postmaster.pid");
         Process server = server(config, "--listen_addresses=10.0.0.1,10.0.0.2", "--max_connections=9", "--port=5433");
         try {
             Files.writeString(lock, server.pid() + "\n");
             assertThat(connections.here()).isEqualTo(new HostPort("10.0.0.1", 5433));
-            assertThat(connections.isWhereWanted()).isFalse();
+            assertThat(connections.listensAsConfigured()).isFalse();
         } finally {
             server.destroyForcibly().waitFor();
         }
         assertThat(connections.here()).as("after its end").isEqualTo(wanted);
 
-        // A server that was started by hand has its address in the lock file.
-        Process byHand = server(config, "-D", "/x");
+        // A manually started server has no address on its command line, so the agent uses the configured address.
+        Process manualServer = server(config, "-D", "/x");
         try {
-            Files.writeString(lock, byHand.pid() + "\n");
+            Files.writeString(lock, manualServer.pid() + "\n");
             assertThat(connections.here()).isEqualTo(wanted);
         } finally {
-            byHand.destroyForcibly().waitFor();
+            manualServer.destroyForcibly().waitFor();
         }
     }
 
-    /** While PostgreSQL is down, another program may listen on its port and ask for the password in clear text. */
+    /** While PostgreSQL is down, another program could listen on its port and request a cleartext password. */
     @Test
     void aPasswordIsNotSentInClearIfThatIsForbidden() throws Exception {
         try (ServerSocket impostor = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> askForPassword(impostor));
+            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
             Credentials user = new Credentials("postgres", Optional.of("secret"), Map.of("require_auth", "!password"));
             PgConfig config = PgFixture.config(
-                    folder, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
-            Connections connections = new Connections(config, new PgPass(config.folders(), config.authentication()));
+                    tempDir, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
+            Connections connections =
+                    new Connections(config, new PgPass(config.directories(), config.authentication()));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(Duration.ofSeconds(30))))
                     .isInstanceOf(SQLException.class);
             assertThat(heard.get(30, TimeUnit.SECONDS)).isEmpty();
         }
     }
 
-    /** The user allows clear text with {@code require_auth: ''}. */
+    /** The operator can allow cleartext passwords with {@code require_auth: ''}. */
     @Test
     void anEmptyRequireAuthAllowsAClearPassword() throws Exception {
         try (ServerSocket impostor = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> askForPassword(impostor));
+            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
             Credentials user = new Credentials("postgres", Optional.of("secret"), Map.of("require_auth", ""));
             PgConfig config = PgFixture.config(
-                    folder, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
-            Connections connections = new Connections(config, new PgPass(config.folders(), config.authentication()));
+                    tempDir, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
+            Connections connections =
+                    new Connections(config, new PgPass(config.directories(), config.authentication()));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(Duration.ofSeconds(30))))
                     .isInstanceOf(SQLException.class);
             assertThat(heard.get(30, TimeUnit.SECONDS)).contains("secret");
         }
     }
 
-    /** Asks a client for its password in clear text, and returns what it sends. */
-    public static String askForPassword(ServerSocket server) {
+    /** Acts as a PostgreSQL server that requests a cleartext password, and returns what the client sends. */
+    public static String requestCleartextPassword(ServerSocket server) {
         try (Socket client = server.accept()) {
             DataInputStream in = new DataInputStream(client.getInputStream());
             DataOutputStream out = new DataOutputStream(client.getOutputStream());
@@ -113,15 +115,15 @@ public class ConnectionsTest {
             out.write('R');
             out.writeInt(8);
             out.writeInt(CLEAR_PASSWORD);
-            // The client closes the connection, or sends its password:
-            // a type byte, the length including its own four bytes, and the text.
+            // The client either disconnects or sends a password message: a type byte, a four-byte length that includes
+            // itself, and the password.
             return in.read() < 0 ? "" : new String(in.readNBytes(in.readInt() - 4), StandardCharsets.US_ASCII);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** A process that works in the data folder and has the command line of a server. */
+    /** Starts a fake postmaster: a process that runs in the data directory with a server's command line. */
     private static Process server(PgConfig config, String... arguments) throws IOException {
         List<String> command = new ArrayList<>(List.of("sh", "-c", "echo; read x", "postgres"));
         command.addAll(List.of(arguments));

@@ -14,8 +14,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Uses rows from {@code pg_settings} of a PostgreSQL 15: name, setting, unit, vartype, context, default, least, most, shown
- * value.
+ * Uses rows captured from {@code pg_settings} of PostgreSQL 15: name, setting, unit, vartype, context, default,
+ * minimum, maximum, and the output of SHOW.
  */
 class GucTypeTest {
 
@@ -97,17 +97,17 @@ class GucTypeTest {
         "max_connections, 60, 60",
         "work_mem, lots, lots",
     })
-    void showsWhatWasConfiguredInTheSameWay(String name, String configured, String shown) throws IOException {
+    void showsAConfiguredValueAsTheServerWould(String name, String configured, String shown) throws IOException {
         rows();
         assertThat(TYPES.get(name).human(configured)).isEqualTo(shown);
     }
 
     @Test
-    void whatMayHoldAPasswordIsNotShown() {
-        assertThat(Confidential.shown("primary_conninfo", "password=x")).isEqualTo(Confidential.HIDDEN);
-        assertThat(Confidential.shown("ssl_passphrase_command", "echo x")).isEqualTo(Confidential.HIDDEN);
-        assertThat(Confidential.shown("restore_command", "")).isEmpty();
-        assertThat(Confidential.shown("password_encryption", "md5")).isEqualTo("md5");
-        assertThat(Confidential.shown("my.url", "https://me:x@there/")).doesNotContain(":x@");
+    void masksValuesThatMayContainAPassword() {
+        assertThat(SecretMasking.mask("primary_conninfo", "password=x")).isEqualTo(SecretMasking.HIDDEN);
+        assertThat(SecretMasking.mask("ssl_passphrase_command", "echo x")).isEqualTo(SecretMasking.HIDDEN);
+        assertThat(SecretMasking.mask("restore_command", "")).isEmpty();
+        assertThat(SecretMasking.mask("password_encryption", "md5")).isEqualTo("md5");
+        assertThat(SecretMasking.mask("my.url", "https://me:x@there/")).doesNotContain(":x@");
     }
 }

@@ -16,7 +16,7 @@ import org.pgregent.pg.process.Programs;
 class CrashRecoveryTest {
 
     @Test
-    void itsCheckpointRemovesNoWalThatARewindMayNeed(@TempDir Path folder) throws Exception {
+    void keepsAllWalThatARewindMayNeed(@TempDir Path folder) throws Exception {
         Programs programs = new Programs(Optional.of(Path.of("/bin")), Map.of("postgres", "true"));
         PgConfig config = PgFixture.config(folder, "a", 5432, PgFixture.USERS);
         Files.createDirectories(config.dataDir());

@@ -17,18 +17,18 @@ import org.pgregent.pg.config.PgPass;
 class InitdbTest {
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     @Test
-    void theSocketAsksForAPasswordWhereTheSuperuserIsNotNamedLikeUs() throws Exception {
+    void usesPeerAuthOnlyIfTheSuperuserMatchesTheOsUser() throws Exception {
         assertThat(command(System.getProperty("user.name"))).contains("--auth-local=peer");
         assertThat(command("somebody else")).contains("--auth-local=scram-sha-256");
     }
 
     private List<String> command(String superuser) throws Exception {
         Credentials user = new Credentials(superuser, Optional.of("secret"), Map.of());
-        PgConfig config = PgFixture.config(folder, "a", 5432, new Authentication(user, user, user));
-        PgPass passwords = new PgPass(config.folders(), config.authentication());
-        return new Initdb(config, null, passwords).command(Path.of("initdb"), folder.resolve("pw"));
+        PgConfig config = PgFixture.config(tempDir, "a", 5432, new Authentication(user, user, user));
+        PgPass passwords = new PgPass(config.directories(), config.authentication());
+        return new Initdb(config, null, passwords).command(Path.of("initdb"), tempDir.resolve("pw"));
     }
 }

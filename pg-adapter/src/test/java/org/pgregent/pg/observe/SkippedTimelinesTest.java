@@ -15,7 +15,7 @@ class SkippedTimelinesTest {
     Path data;
 
     @Test
-    void aHistoryThatIsKnownStays() throws Exception {
+    void keepsAnExistingHistoryFile() throws Exception {
         Path wal =
                 Files.createDirectories(data.resolve("pg_wal/archive_status")).getParent();
         SkippedTimelines skipped = new SkippedTimelines(data);

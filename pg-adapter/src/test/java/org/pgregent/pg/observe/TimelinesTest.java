@@ -17,7 +17,7 @@ class TimelinesTest {
             Timelines.parse("1\t0/3000060\tno recovery target specified\n\n2\t0/4000000\tbefore 2026-01-01\n");
 
     private static Divergence standbyAt(long timeline, String lsn, long leader) {
-        return TimelineCheck.judge(
+        return TimelineCheck.divergence(
                 new Position(new Timeline(timeline), Lsn.parse(lsn), Optional.empty()), new Timeline(leader), HISTORY);
     }
 
@@ -30,18 +30,18 @@ class TimelinesTest {
     }
 
     @Test
-    void aStandbyDivergedIfItHasMoreThanTheLeaderTookOver() {
+    void aStandbyHasDivergedIfItHasWalPastTheSwitchPoint() {
         assertThat(standbyAt(3, "0/5000000", 3)).isEqualTo(Divergence.NONE);
         assertThat(standbyAt(4, "0/5000000", 3)).isEqualTo(Divergence.DIVERGED);
         assertThat(standbyAt(2, "0/4000000", 3)).isEqualTo(Divergence.NONE);
         assertThat(standbyAt(2, "0/4000001", 3)).isEqualTo(Divergence.DIVERGED);
-        assertThat(TimelineCheck.judge(
+        assertThat(TimelineCheck.divergence(
                         new Position(new Timeline(2), Lsn.parse("0/1"), Optional.empty()), new Timeline(3), List.of()))
                 .isEqualTo(Divergence.DIVERGED);
     }
 
     @Test
-    void aRecordEndsAlignedAndGoesOnBehindPageHeaders() {
+    void theRecordEndIsAlignedAndSkipsPageHeaders() {
         long page = 8192;
         long segment = 16 << 20;
         assertThat(WalRecords.end(new Lsn(0x3000028), 114, page, segment)).isEqualTo(new Lsn(0x30000A0));

@@ -22,7 +22,7 @@ class ChildEnvironmentTest {
     }
 
     @Test
-    void theServersArenasAreSetApart() {
+    void theServerGetsItsOwnMallocArenaMax() {
         ChildEnvironment.cleanForServer(environment);
         assertThat(environment).containsOnly(Map.entry("PATH", "/bin"), Map.entry("MALLOC_ARENA_MAX", "2"));
     }

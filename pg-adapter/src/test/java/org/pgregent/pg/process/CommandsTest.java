@@ -18,7 +18,10 @@ class CommandsTest {
         return Commands.run(List.of("bash", "-c", script), Map.of("GREETING", "hello"), Deadline.in(timeout));
     }
 
-    /** Contains this process's id, so that parallel runs of these tests do not find each other's processes. */
+    /**
+     * Returns a sleep command that contains this JVM's PID, so that parallel test runs do not see each other's
+     * processes.
+     */
     private static String sleep(int which) {
         return "sleep 770" + which + "." + ProcessHandle.current().pid();
     }
@@ -30,7 +33,7 @@ class CommandsTest {
     }
 
     @Test
-    void tellsWhatTheProgramSaidAndReturned() throws Exception {
+    void reportsOutputAndExitCode() throws Exception {
         Commands.Result result = bash("echo $GREETING; echo trouble >&2; exit 3", Duration.ofMinutes(1));
         assertThat(result.lines()).containsExactly("hello", "trouble");
         assertThatThrownBy(result::orThrow)
@@ -39,7 +42,7 @@ class CommandsTest {
     }
 
     @Test
-    void endsAProgramThatHangsTogetherWithWhatItStarted() {
+    void killsAHungProgramAndItsChildren() {
         assertThatThrownBy(() -> bash(sleep(1) + " & echo started; " + sleep(1), Duration.ofSeconds(10)))
                 .isInstanceOf(PostgresException.class)
                 .hasMessageContaining("started");
@@ -47,14 +50,14 @@ class CommandsTest {
     }
 
     @Test
-    void leavesNoStragglersWhenTheProgramEnds() throws Exception {
+    void killsRemainingChildrenWhenTheProgramExits() throws Exception {
         assertThat(bash(sleep(2) + " & true", Duration.ofMinutes(1)).isSuccess())
                 .isTrue();
         assertThat(sleepers(2)).isZero();
     }
 
     @Test
-    void anInterruptEndsTheProgram() throws Exception {
+    void anInterruptKillsTheProgram() throws Exception {
         Thread thread = new Thread(() -> {
             try {
                 bash(sleep(3), Duration.ofMinutes(5));

@@ -29,7 +29,7 @@ class ControlDataTest {
             """;
 
     @Test
-    void readsWhatTheProgramPrints() throws PostgresException {
+    void parsesPgControldataOutput() throws PostgresException {
         ControlData.Listing listing = ControlData.Listing.parse(OUTPUT.lines().toList());
         assertThat(listing.control())
                 .isEqualTo(new Control(

@@ -21,7 +21,7 @@ class PgVersionsTest {
     }
 
     @Test
-    void theNewestInstalledVersionIsTakenWhereverItLies(@TempDir Path usr) throws Exception {
+    void prefersTheNewestInstalledVersionInAnyLocation(@TempDir Path usr) throws Exception {
         for (String folder : List.of("lib/postgresql/9.6", "lib/postgresql/15", "pgsql-18", "lib/postgresql/17")) {
             Files.createDirectories(usr.resolve(folder));
         }

@@ -15,7 +15,7 @@ class ProcFsTest {
     private static final String REST = " S 41 42 43 0 -1 4194304 1 2 3 4 5 6 7 8 20 0 1 0 987654 1000 200 0 0";
 
     @Test
-    void aNameMayHoldBlanksAndParentheses() {
+    void aNameMayContainSpacesAndParentheses() {
         ProcFs.Stat stat = ProcFs.parse("77 (a) S (b c) Z 1)" + REST);
         assertThat(stat).isEqualTo(new ProcFs.Stat(77, "a) S (b c) Z 1", 'S', 41, 43, 987654));
         assertThat(stat.isAlive()).isTrue();
@@ -31,12 +31,12 @@ class ProcFsTest {
     }
 
     @Test
-    void nonsenseIsRefused() {
+    void rejectsAMalformedStatLine() {
         assertThatThrownBy(() -> ProcFs.parse("postgres")).isInstanceOf(IllegalArgumentException.class);
     }
 
     @Test
-    void anotherProcessOfTheSamePidIsNotTheOne() {
+    void detectsPidReuse() {
         ProcFs.Stat self = ProcFs.stat(ProcessHandle.current().pid()).orElseThrow();
         assertThat(ProcFs.isAlive(self)).isTrue();
         ProcFs.Stat earlier =
@@ -48,11 +48,11 @@ class ProcFsTest {
     @Test
     void aProcessThatCannotBeReadIsNotTakenForDead(@TempDir Path proc) throws Exception {
         assertThat(ProcFs.stat(proc, 77)).isEmpty();
-        // Reading a folder fails with another error than that of a missing file.
+        // Make stat a directory, so that reading it fails with an error other than "no such file".
         Files.createDirectories(proc.resolve("77/stat"));
         assertThatThrownBy(() -> ProcFs.stat(proc, 77))
                 .isInstanceOf(UncheckedIOException.class)
-                .hasMessage("cannot tell whether process 77 lives");
+                .hasMessage("cannot determine whether process 77 is running");
     }
 
     @Test

@@ -13,30 +13,30 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerLogTest {
 
     @Test
-    void aServerThatWritesForWeeksFillsNoDisk(@TempDir Path folder) throws Exception {
+    void rotatesALargeLog(@TempDir Path folder) throws Exception {
         ServerLog log = new ServerLog(folder.resolve("postmaster.log"));
         log.begin();
         try (OutputStream server = Files.newOutputStream(log.file(), StandardOpenOption.APPEND)) {
             server.write(new byte[17 << 20]);
-            log.keepSmall();
+            log.truncateIfLarge();
             server.write("still here\n".getBytes(StandardCharsets.US_ASCII));
         }
-        log.keepSmall();
+        log.truncateIfLarge();
 
         assertThat(log.file()).hasContent("still here");
         assertThat(folder.resolve("postmaster.log.1")).hasSize(16 << 20);
-        assertThat(log.lastWords()).startsWith("still here (more in ");
+        assertThat(log.tail()).startsWith("still here (more in ");
         assertThat(Files.getPosixFilePermissions(folder.resolve("postmaster.log.1")))
                 .isEqualTo(AtomicFiles.PRIVATE_FILE);
     }
 
     @Test
-    void theLastWordsShowWhyAStartFailed(@TempDir Path folder) throws Exception {
+    void theLogTailShowsWhyAStartFailed(@TempDir Path folder) throws Exception {
         Path file = folder.resolve("failed.log");
         Files.writeString(
                 file,
                 "FATAL:  No space left on device\n" + "FATAL:  the database system is in recovery mode\n".repeat(9));
 
-        assertThat(new ServerLog(file).lastWords()).startsWith("FATAL:  No space left on device (more in ");
+        assertThat(new ServerLog(file).tail()).startsWith("FATAL:  No space left on device (more in ");
     }
 }

@@ -20,33 +20,36 @@ import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
 
-/** Servers whose program has another name than the configured one. The processes are played by {@code sleep}. */
+/**
+ * Tests servers whose executable name differs from the configured name. A {@code sleep} process stands in for the
+ * server.
+ */
 class ServerProcessesTest {
 
     private static final String CONFIGURED = "pg_wrapper";
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private PgConfig config;
     private Path data;
     private Process server;
 
     @BeforeEach
-    void makeFolders() throws Exception {
+    void createDirectories() throws Exception {
         config = PgFixture.withPrograms(
-                PgFixture.config(folder, "a", 5432, PgFixture.USERS), Map.of("postgres", CONFIGURED));
+                PgFixture.config(tempDir, "a", 5432, PgFixture.USERS), Map.of("postgres", CONFIGURED));
         data = Files.createDirectories(config.dataDir());
-        Files.createDirectories(config.folders().stateDir());
+        Files.createDirectories(config.directories().stateDir());
     }
 
     @AfterEach
-    void end() throws Exception {
+    void tearDown() throws Exception {
         server.destroyForcibly().waitFor();
     }
 
     private void start(String name) throws Exception {
-        Path program = Files.createSymbolicLink(folder.resolve(name), Path.of("/bin/sleep"));
+        Path program = Files.createSymbolicLink(tempDir.resolve(name), Path.of("/bin/sleep"));
         server = new ProcessBuilder(program.toString(), "600")
                 .directory(data.toFile())
                 .start();
@@ -59,7 +62,7 @@ class ServerProcessesTest {
     @Test
     void aServerCalledPostmasterIsSeenAndTheGuardKillsIt() throws Exception {
         start("postmaster");
-        assertThat(new ServerProcesses(data, CONFIGURED).look().postmaster().map(ProcFs.Stat::pid))
+        assertThat(new ServerProcesses(data, CONFIGURED).scan().postmaster().map(ProcFs.Stat::pid))
                 .isEqualTo(Optional.of(server.pid()));
         try (GuardProcess guard = new GuardProcess(config)) {
             assertThat(guard.ensure(LONG)).isTrue();
@@ -71,11 +74,14 @@ class ServerProcessesTest {
         }
     }
 
-    /** Without a free file descriptor the guard can read neither its clock nor {@code /proc}. */
+    /**
+     * The guard must still kill PostgreSQL when it has no free file descriptor, and so can read neither its clock nor
+     * the process list in {@code /proc}.
+     */
     @Test
     void theGuardKillsWithoutAFreeFileDescriptor() throws Exception {
         start("postgres");
-        Path pid = config.folders().stateDir().resolve("guard/pid");
+        Path pid = config.directories().stateDir().resolve("guard/pid");
         try (GuardProcess guard = new GuardProcess(config)) {
             assertThat(guard.ensure(LONG)).isTrue();
             long deadline =
@@ -101,21 +107,23 @@ class ServerProcessesTest {
     @Test
     void anImmediateStopNeedsNoProgramsOfPostgres() throws Exception {
         start("postgres");
-        Programs none = new Programs(Optional.of(folder.resolve("typo")), Map.of());
-        try (PgProcess process = new PgProcess(none, data, config.folders().stateDir())) {
+        Programs none = new Programs(Optional.of(tempDir.resolve("typo")), Map.of());
+        try (PgProcess process = new PgProcess(none, data, config.directories().stateDir())) {
             process.stop(StopMode.IMMEDIATE, Deadline.in(LONG));
         }
         assertThat(server.isAlive()).isFalse();
     }
 
     @Test
-    void theLockFileOfALiveProcessInTheDataFolderStays() throws Exception {
+    void keepsThePidFileOfALiveProcessInTheDataDirectory() throws Exception {
         start("edb-postgres");
         try (PgProcess process = new PgProcess(
-                new Programs(Optional.empty(), Map.of()), data, config.folders().stateDir())) {
-            assertThatThrownBy(() -> process.clearTheWay(Deadline.in(LONG)))
+                new Programs(Optional.empty(), Map.of()),
+                data,
+                config.directories().stateDir())) {
+            assertThatThrownBy(() -> process.cleanUpDeadPostmaster(Deadline.in(LONG)))
                     .isInstanceOf(PostgresException.class)
-                    .hasMessageContaining("may be a server by another name");
+                    .hasMessageContaining("may be a server with a different executable name");
         }
         assertThat(data.resolve("postmaster.pid")).exists();
     }

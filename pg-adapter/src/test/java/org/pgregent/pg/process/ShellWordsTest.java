@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 
 class ShellWordsTest {
 
-    /** The results of Python's {@code shlex.split}, which Patroni uses for commands. */
+    /** Command lines and their expected arguments, from Python's {@code shlex.split}, which Patroni uses. */
     private static final Map<String, List<String>> SPLIT = Map.of(
             "", List.of(),
             "  /x/y  a\tb ", List.of("/x/y", "a", "b"),
@@ -27,7 +27,7 @@ class ShellWordsTest {
     }
 
     @Test
-    void saysWhatIsNotClosed() {
+    void rejectsUnterminatedQuotesAndEscapes() {
         for (String open : List.of("a 'b", "a \"b", "a \"b\\\"", "a\\")) {
             assertThatThrownBy(() -> ShellWords.split(open))
                     .as(open)

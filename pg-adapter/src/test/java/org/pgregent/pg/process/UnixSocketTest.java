@@ -28,7 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 class UnixSocketTest {
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
     private ServerSocketChannel server;
     private SocketChannel other;
@@ -36,11 +36,11 @@ class UnixSocketTest {
 
     @BeforeEach
     void connect() throws IOException {
-        Path file = folder.resolve(".s.PGSQL.5432");
-        Files.writeString(folder.resolve("postmaster.pid"), "1\n/data\n0\n5432\n" + folder + "\nlocalhost\n");
+        Path file = tempDir.resolve(".s.PGSQL.5432");
+        Files.writeString(tempDir.resolve("postmaster.pid"), "1\n/data\n0\n5432\n" + tempDir + "\nlocalhost\n");
         server = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
         server.bind(UnixDomainSocketAddress.of(file));
-        assertThat(UnixSocketFactory.of(folder)).contains(file);
+        assertThat(UnixSocketFactory.of(tempDir)).contains(file);
         socket = new UnixSocketFactory(file.toString()).createSocket();
         other = server.accept();
     }
@@ -53,7 +53,7 @@ class UnixSocketTest {
     }
 
     @Test
-    void carriesMoreThanFitsAtOnce() throws Exception {
+    void transfersMoreThanTheSocketBufferHolds() throws Exception {
         byte[] much = new byte[5_000_000];
         much[4_999_999] = 7;
         CompletableFuture<Void> echo = CompletableFuture.runAsync(() -> {
@@ -78,7 +78,7 @@ class UnixSocketTest {
     }
 
     @Test
-    void waitsNoLongerThanItMay() throws Exception {
+    void honorsTheReadTimeout() throws Exception {
         socket.setSoTimeout(50);
         assertThatThrownBy(() -> socket.getInputStream().read()).isInstanceOf(SocketTimeoutException.class);
         assertThat(socket.isClosed()).isFalse();
@@ -98,8 +98,8 @@ class UnixSocketTest {
     }
 
     @Test
-    void aServerThatHangsIsNotWaitedFor() throws Exception {
-        Path file = folder.resolve("hangs");
+    void connectFailsInsteadOfBlockingIfTheBacklogIsFull() throws Exception {
+        Path file = tempDir.resolve("hangs");
         List<Socket> waiting = new ArrayList<>();
         try (ServerSocketChannel hanging = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             hanging.bind(UnixDomainSocketAddress.of(file), 1);
@@ -118,7 +118,7 @@ class UnixSocketTest {
 
     @Test
     void aSocketWithoutAListenerRefusesTheConnection() {
-        assertThatThrownBy(() -> new UnixSocketFactory(folder.resolve("none").toString()).createSocket())
+        assertThatThrownBy(() -> new UnixSocketFactory(tempDir.resolve("none").toString()).createSocket())
                 .isInstanceOf(ConnectException.class);
     }
 }

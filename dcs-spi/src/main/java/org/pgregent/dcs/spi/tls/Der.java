@@ -5,7 +5,7 @@ import java.security.InvalidKeyException;
 import java.util.Arrays;
 import java.util.Optional;
 
-/** The few elements of DER that tell one wrapping of a private key from another; nothing of the key itself is read. */
+/** A minimal DER reader and writer for converting private key formats. It does not interpret the key material. */
 final class Der {
 
     static final int INTEGER = 0x02;
@@ -16,31 +16,31 @@ final class Der {
     static final int CONTEXT_0 = 0xa0;
 
     private final byte[] bytes;
-    private int at;
+    private int position;
 
     Der(byte[] bytes) {
         this.bytes = bytes;
     }
 
-    /** The content of the next element, which must be of this kind. */
+    /** Reads the next element, which must have this tag, and returns its content. */
     byte[] next(int tag) throws InvalidKeyException {
-        return optional(tag).orElseThrow(() -> new InvalidKeyException("not a private key of a kind that is known"));
+        return optional(tag).orElseThrow(() -> new InvalidKeyException("the private key has an unrecognized format"));
     }
 
-    /** The content of the next element if it is of this kind; else nothing is taken. */
+    /** Reads the next DER element if it has this tag and returns its content; otherwise consumes nothing. */
     Optional<byte[]> optional(int tag) throws InvalidKeyException {
-        if (at >= bytes.length || (bytes[at] & 0xff) != tag) {
+        if (position >= bytes.length || (bytes[position] & 0xff) != tag) {
             return Optional.empty();
         }
-        int start = at + 2;
+        int start = position + 2;
         if (start > bytes.length) {
-            throw cutOff();
+            throw truncated();
         }
-        int length = bytes[at + 1] & 0xff;
+        int length = bytes[position + 1] & 0xff;
         if (length > 0x80 && length <= 0x83) {
             int more = length - 0x80;
             if (start + more > bytes.length) {
-                throw cutOff();
+                throw truncated();
             }
             length = 0;
             for (int i = 0; i < more; i++) {
@@ -49,14 +49,14 @@ final class Der {
             start += more;
         }
         if (start + length > bytes.length) {
-            throw cutOff();
+            throw truncated();
         }
-        at = start + length;
-        return Optional.of(Arrays.copyOfRange(bytes, start, at));
+        position = start + length;
+        return Optional.of(Arrays.copyOfRange(bytes, start, position));
     }
 
-    private static InvalidKeyException cutOff() {
-        return new InvalidKeyException("the key is cut off");
+    private static InvalidKeyException truncated() {
+        return new InvalidKeyException("the private key is truncated");
     }
 
     static byte[] element(int tag, byte[]... contents) {

@@ -11,20 +11,20 @@ import java.security.spec.PSSParameterSpec;
 import java.util.List;
 import java.util.Optional;
 
-/** Who this side is: a certificate, those between it and its authority, and the key that belongs to it. */
+/** The local TLS identity: a certificate, its intermediate CA certificates, and the matching private key. */
 record Identity(List<X509Certificate> chain, PrivateKey key) {
 
     static Identity read(Path certificates, Path key, Optional<String> password) throws IOException {
         Identity read = new Identity(
                 PemFile.read(certificates).certificates(), PemFile.read(key).privateKey(password));
-        // Between the replacement of one file and of the other they do not fit, and a handshake with them would fail.
-        if (!read.fits()) {
+        // Reject a key that does not match the certificate, as when a rotation has replaced only one of the files.
+        if (!read.keyMatchesCertificate()) {
             throw new IOException("the key in " + key + " does not belong to the certificate in " + certificates);
         }
         return read;
     }
 
-    private boolean fits() {
+    private boolean keyMatchesCertificate() {
         String algorithm =
                 switch (key.getAlgorithm()) {
                     case "RSA" -> "SHA256withRSA";
@@ -48,8 +48,8 @@ record Identity(List<X509Certificate> chain, PrivateKey key) {
         }
     }
 
-    /** @param keyType as the JDK's handshake asks for it, such as {@code EC} or {@code EC_RSA} */
-    boolean serves(String keyType) {
+    /** Returns whether the key is of the type that a TLS handshake requests, such as {@code EC} or {@code EC_RSA}. */
+    boolean hasKeyType(String keyType) {
         String own = key.getAlgorithm();
         return keyType.equals(own) || keyType.startsWith(own + "_");
     }

@@ -18,8 +18,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A PEM file: certificates and private keys between their BEGIN and END lines. Whatever stands around them is a comment, and
- * blocks of other kinds (curve parameters) are passed over. Every message names the file, none shows what is in it.
+ * Reads certificates and private keys from a PEM file. Text outside BEGIN/END blocks and blocks of other types, such as
+ * curve parameters, are ignored. Error messages name the file but never include its content.
  */
 public final class PemFile {
 
@@ -41,7 +41,7 @@ public final class PemFile {
         try {
             text = Files.readString(path, StandardCharsets.ISO_8859_1);
         } catch (NoSuchFileException e) {
-            throw new IOException(path + " is not there", e);
+            throw new IOException(path + " does not exist", e);
         } catch (IOException e) {
             throw new IOException(path + " cannot be read (" + e + ")", e);
         }
@@ -54,9 +54,9 @@ public final class PemFile {
     }
 
     /**
-     * In the file's order.
+     * Returns all certificates, in file order.
      *
-     * @throws IOException if there is none, or one cannot be read
+     * @throws IOException if the file contains no certificate or an invalid one
      */
     public List<X509Certificate> certificates() throws IOException {
         List<X509Certificate> certificates = new ArrayList<>();
@@ -66,27 +66,28 @@ public final class PemFile {
                     certificates.add((X509Certificate) CertificateFactory.getInstance("X.509")
                             .generateCertificate(new ByteArrayInputStream(bytes(block))));
                 } catch (GeneralSecurityException e) {
-                    throw new IOException(path + " has a certificate that cannot be read", e);
+                    throw new IOException(path + " contains an invalid certificate", e);
                 }
             }
         }
         if (certificates.isEmpty()) {
-            throw new IOException(path + " has no certificate in PEM");
+            throw new IOException(path + " has no certificate in PEM format");
         }
         return certificates;
     }
 
     /**
-     * The first one.
+     * Returns the first private key in the file, decrypting it with the password if necessary.
      *
-     * @throws IOException if there is none, or it cannot be read
+     * @throws IOException if the file contains no private key, or the key cannot be decoded
      */
     public PrivateKey privateKey(Optional<String> password) throws IOException {
         for (Block block : blocks) {
             if (PrivateKeys.isKey(block.label)) {
                 if (block.content.contains("ENCRYPTED")) {
-                    throw new IOException(path + " is encrypted in OpenSSL's old way; convert it with"
-                            + " 'openssl pkcs8 -topk8 -in OLD -out NEW'");
+                    throw new IOException(
+                            path + " uses OpenSSL's legacy key encryption, which is not supported; convert it with"
+                                    + " 'openssl pkcs8 -topk8 -in OLD -out NEW'");
                 }
                 try {
                     return PrivateKeys.decode(block.label, bytes(block), password);
@@ -95,14 +96,14 @@ public final class PemFile {
                 }
             }
         }
-        throw new IOException(path + " has no private key in PEM");
+        throw new IOException(path + " has no private key in PEM format");
     }
 
     private byte[] bytes(Block block) throws IOException {
         try {
             return Base64.getMimeDecoder().decode(block.content);
         } catch (IllegalArgumentException e) {
-            throw new IOException(path + " has a " + block.label + " that is no Base64", e);
+            throw new IOException(path + " has a " + block.label + " block that is not valid Base64", e);
         }
     }
 }

@@ -16,8 +16,8 @@ import javax.crypto.SecretKeyFactory;
 import javax.crypto.spec.PBEKeySpec;
 
 /**
- * Private keys as programs write them to PEM. The JDK reads PKCS#8 only; PKCS#1 and SEC1 are the same keys without the frame that
- * says what they are, so the frame is put around them.
+ * Decodes PEM private keys. The JDK reads only PKCS#8, so PKCS#1 (RSA) and SEC1 (EC) keys are first wrapped in a PKCS#8
+ * structure, which adds the algorithm identifier.
  */
 final class PrivateKeys {
 
@@ -37,22 +37,24 @@ final class PrivateKeys {
         return label.endsWith("PRIVATE KEY");
     }
 
-    /** @param label what the PEM block is called */
+    /** Decodes a private key; {@code label} is the type in the PEM block's BEGIN line. */
     static PrivateKey decode(String label, byte[] der, Optional<String> password) throws GeneralSecurityException {
         return switch (label) {
             case "PRIVATE KEY" -> pkcs8(der);
-            case "RSA PRIVATE KEY" -> pkcs8(framed(RSA, Der.element(Der.NULL), der));
-            case "EC PRIVATE KEY" -> pkcs8(framed(EC, curve(der), der));
+            case "RSA PRIVATE KEY" -> pkcs8(wrapInPkcs8(RSA, Der.element(Der.NULL), der));
+            case "EC PRIVATE KEY" -> pkcs8(wrapInPkcs8(EC, curve(der), der));
             case "ENCRYPTED PRIVATE KEY" ->
                 pkcs8(decrypted(
                         der,
                         password.orElseThrow(
                                 () -> new InvalidKeyException("the key is encrypted and no password is given"))));
-            default -> throw new InvalidKeyException("a " + label + " cannot be read; convert it to PKCS#8");
+            default ->
+                throw new InvalidKeyException(
+                        "the key format " + label + " is not supported; convert the key to PKCS#8");
         };
     }
 
-    private static byte[] framed(byte[] algorithm, byte[] parameters, byte[] key) {
+    private static byte[] wrapInPkcs8(byte[] algorithm, byte[] parameters, byte[] key) {
         return Der.element(
                 Der.SEQUENCE,
                 Der.element(Der.INTEGER, new byte[] {0}),
@@ -65,7 +67,8 @@ final class PrivateKeys {
         key.next(Der.INTEGER);
         key.next(Der.OCTETS);
         return key.optional(Der.CONTEXT_0)
-                .orElseThrow(() -> new InvalidKeyException("the key does not say its curve; convert it to PKCS#8"));
+                .orElseThrow(
+                        () -> new InvalidKeyException("the EC key does not specify its curve; convert it to PKCS#8"));
     }
 
     private static PrivateKey pkcs8(byte[] der) throws GeneralSecurityException {
@@ -74,7 +77,7 @@ final class PrivateKeys {
         String oid = HexFormat.of().formatHex(new Der(info.next(Der.SEQUENCE)).next(Der.OID));
         String algorithm = ALGORITHMS.get(oid);
         if (algorithm == null) {
-            throw new InvalidKeyException("the key is neither RSA, EC, Ed25519 nor Ed448");
+            throw new InvalidKeyException("the key algorithm is not supported; use an RSA, EC, Ed25519 or Ed448 key");
         }
         return KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(der));
     }
@@ -83,8 +86,8 @@ final class PrivateKeys {
         PBEKeySpec spec = new PBEKeySpec(password.toCharArray());
         try {
             EncryptedPrivateKeyInfo info = new EncryptedPrivateKeyInfo(der);
-            // For PBES2 the algorithm's own name says nothing; its parameters print as the name that the JDK knows it
-            // by.
+            // "PBES2" does not identify the cipher; the parameters' toString() returns the JDK's name for the
+            // algorithm.
             String algorithm =
                     info.getAlgName().equals("PBES2") || info.getAlgName().startsWith("1.2.840.113549.1.5.13")
                             ? info.getAlgParameters().toString()
@@ -95,7 +98,8 @@ final class PrivateKeys {
             return info.getKeySpec(cipher).getEncoded();
         } catch (IOException | GeneralSecurityException e) {
             throw new InvalidKeyException(
-                    "the key cannot be decrypted: the password is wrong, or the way it is encrypted is not known", e);
+                    "the key cannot be decrypted: the password is wrong, or the encryption algorithm is not supported",
+                    e);
         } finally {
             spec.clearPassword();
         }

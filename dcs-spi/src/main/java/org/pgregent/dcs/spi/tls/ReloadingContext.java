@@ -15,8 +15,8 @@ import javax.net.ssl.TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The context that belongs to the files at the moment. Each has keys of its own for the tickets by which clients go on with a former
- * session without showing their certificate again, so a ticket is worth nothing once the files have changed.
+ * Delegates to the {@link SSLContext} built from the current TLS files. Each reload creates a context with new session
+ * ticket keys, so a client cannot bypass certificate verification by resuming a session from before the files changed.
  */
 final class ReloadingContext extends SSLContextSpi {
 

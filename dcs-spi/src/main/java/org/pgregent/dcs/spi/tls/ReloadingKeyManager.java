@@ -13,12 +13,13 @@ import javax.net.ssl.X509ExtendedKeyManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Shows the identity the files hold at the moment. Each gets an alias of its own, because a handshake asks for the alias, the
- * certificates and the key one after the other and must get what belongs together even if the files change meanwhile.
+ * A key manager that presents the certificate and key from the current TLS files. Each loaded pair gets its own alias,
+ * because a handshake fetches alias, chain and key in separate calls and needs a matching set even if the files change
+ * in between.
  */
 final class ReloadingKeyManager extends X509ExtendedKeyManager {
 
-    private static final int REMEMBERED = 8;
+    private static final int ALIASES_MAX = 8;
 
     private final Supplier<Optional<Identity>> current;
     private final Map<String, Identity> byAlias = new ConcurrentHashMap<>();
@@ -34,11 +35,11 @@ final class ReloadingKeyManager extends X509ExtendedKeyManager {
             return null;
         }
         for (String keyType : keyTypes) {
-            if (identity.serves(keyType)) {
+            if (identity.hasKeyType(keyType)) {
                 if (!identity.equals(byAlias.get(Integer.toString(last)))) {
                     last++;
                     byAlias.put(Integer.toString(last), identity);
-                    byAlias.remove(Integer.toString(last - REMEMBERED));
+                    byAlias.remove(Integer.toString(last - ALIASES_MAX));
                 }
                 return Integer.toString(last);
             }

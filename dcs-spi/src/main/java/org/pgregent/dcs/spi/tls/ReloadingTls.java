@@ -17,15 +17,15 @@ import javax.net.ssl.X509ExtendedTrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * TLS from PEM files that are looked at anew with each handshake and read again when one of them was replaced. Files that cannot
- * be used, such as one half written, leave things as they were, with a warning. Connections that stand are left alone. May be used
- * from any thread; a handshake costs three looks at file attributes, or none without files.
+ * Provides TLS from PEM files and reloads them when they change. Each handshake checks the attributes of the configured
+ * files (at most three). If the new files are invalid, for example half written, a warning is logged and the previous
+ * ones stay in use. Established connections are not affected. This class is thread-safe.
  */
 public final class ReloadingTls {
 
     private static final System.Logger LOG = System.getLogger(ReloadingTls.class.getName());
 
-    /** What tells that a file was replaced, also by way of a link that points elsewhere now. */
+    /** The file attributes that reveal a replaced file, or a symbolic link that now points to another file. */
     private record Stamp(@Nullable Object file, long modified, long size) {}
 
     private record Loaded(Optional<Identity> identity, X509ExtendedTrustManager trust, SSLContext context) {}
@@ -47,23 +47,27 @@ public final class ReloadingTls {
         this.context = ReloadingContext.of(() -> current().context());
     }
 
-    /** @throws IOException if a file cannot be used; the message names it */
+    /**
+     * Loads the files and returns an instance that reloads them when they change.
+     *
+     * @throws IOException if a file is missing or invalid; the message names the file
+     */
     public static ReloadingTls of(TlsFiles files) throws IOException {
         try {
             return new ReloadingTls(files);
         } catch (GeneralSecurityException e) {
-            throw new IOException("this JDK cannot do TLS", e);
+            throw new IOException("could not initialize TLS with this JDK", e);
         }
     }
 
-    /** For files that are deleted after this call. */
+    /** Returns a context that never reloads the files, so that the caller may delete them afterwards. */
     public static SSLContext readOnce(TlsFiles files) throws IOException {
         ReloadingTls tls = of(files);
         tls.reloads = false;
         return tls.context();
     }
 
-    /** For clients and servers; the same one over all changes of the files. */
+    /** Returns the context for both clients and servers. It remains valid when the TLS files are reloaded. */
     public SSLContext context() {
         return context;
     }
@@ -82,11 +86,11 @@ public final class ReloadingTls {
             seen = now;
             try {
                 loaded = load();
-                LOG.log(System.Logger.Level.INFO, "read {0} again, for they have changed", now.keySet());
+                LOG.log(System.Logger.Level.INFO, "Reloaded the TLS files {0} because they changed", now.keySet());
             } catch (IOException | GeneralSecurityException e) {
                 LOG.log(
                         System.Logger.Level.WARNING,
-                        "TLS files have changed and cannot be used, going on with the former ones: {0}",
+                        "Could not reload the changed TLS files; the previous certificates stay in use: {0}",
                         e.getMessage());
             }
         }
@@ -102,7 +106,8 @@ public final class ReloadingTls {
                         files.keyPassword()));
         SSLContext fresh = SSLContext.getInstance("TLS");
         fresh.init(new KeyManager[] {keys}, new TrustManager[] {trust}, null);
-        return new Loaded(identity, files.verify() ? Trust.in(files.trusted()) : Trust.inAnybody(), fresh);
+        return new Loaded(
+                identity, files.verify() ? TrustManagers.forCaFile(files.trusted()) : TrustManagers.trustAll(), fresh);
     }
 
     private Map<Path, Stamp> stamps() {

@@ -7,7 +7,6 @@ import java.util.function.Supplier;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.X509ExtendedTrustManager;
 
-/** Trusts whom the files say at the moment. */
 final class ReloadingTrustManager extends X509ExtendedTrustManager {
 
     private final Supplier<X509ExtendedTrustManager> current;

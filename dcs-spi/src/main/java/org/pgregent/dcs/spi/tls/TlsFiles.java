@@ -6,13 +6,14 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Whom this side trusts and who it is, as PEM files.
+ * The PEM files that configure one endpoint of a TLS connection.
  *
- * @param trusted certificates of authorities; empty means those the JDK trusts
- * @param certificates this side's certificate, followed by those in between; empty means it shows none
- * @param key the private key; empty means it stands in the same file as the certificate
- * @param keyPassword of an encrypted key
- * @param verify false trusts any certificate with any name
+ * @param trusted the trusted CA certificates; if empty, the JDK's default trust store is used
+ * @param certificates the endpoint's certificate, followed by any intermediate certificates; if empty, none is
+ *     presented
+ * @param key the private key; if empty, it is read from the certificate file
+ * @param keyPassword the password, if the private key is encrypted
+ * @param verify whether to verify the peer; if false, any certificate and any host name are accepted
  */
 public record TlsFiles(
         Optional<Path> trusted,
@@ -27,11 +28,12 @@ public record TlsFiles(
         requireNonNull(key, "key");
         requireNonNull(keyPassword, "keyPassword");
         if (key.isPresent() && certificates.isEmpty()) {
-            throw new IllegalArgumentException("a key without a certificate: name the certificate's file as well");
+            throw new IllegalArgumentException(
+                    "a private key file is configured without a certificate file; configure both");
         }
     }
 
-    /** Without the password. */
+    /** Omits the key password, so that the result can be logged. */
     @Override
     public String toString() {
         return "TlsFiles[trusted=" + trusted + ", certificates=" + certificates + ", key=" + key + ", verify=" + verify

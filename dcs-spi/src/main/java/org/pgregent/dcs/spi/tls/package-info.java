@@ -1,8 +1,9 @@
 /**
- * TLS from PEM files, as every other program on the machine has them, on the JDK alone.
+ * TLS configuration from standard PEM files, using only the JDK.
  *
- * <p>{@link org.pgregent.dcs.spi.tls.TlsFiles} says which files, {@link org.pgregent.dcs.spi.tls.ReloadingTls} makes what the JDK
- * wants of them and notices when they have been replaced, so that a certificate is renewed without a restart.
+ * <p>{@link org.pgregent.dcs.spi.tls.TlsFiles} names the files. {@link org.pgregent.dcs.spi.tls.ReloadingTls} builds an
+ * {@code SSLContext} from them and reloads them when they change, so that certificates can be rotated without a
+ * restart.
  */
 @NullMarked
 package org.pgregent.dcs.spi.tls;

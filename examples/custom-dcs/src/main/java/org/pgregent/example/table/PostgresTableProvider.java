@@ -8,8 +8,9 @@ import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
 /**
- * One table of a plain PostgreSQL server as the store. The section {@code postgres_table} has a {@code url}; its other keys, such
- * as {@code user}, {@code password} and {@code sslmode}, are properties of the JDBC driver.
+ * A DCS provider that keeps its data in one table of a standalone PostgreSQL server. The {@code postgres_table} section
+ * requires a {@code url}; other keys, such as {@code user}, {@code password} and {@code sslmode}, are passed to the
+ * JDBC driver.
  */
 public final class PostgresTableProvider implements DcsProvider {
 
@@ -28,14 +29,16 @@ public final class PostgresTableProvider implements DcsProvider {
         String key = config.section() + ".url";
         String url = String.valueOf(config.settings().get("url"));
         if (!url.startsWith("jdbc:postgresql://")) {
-            throw new DcsRefusedException(key + " is '" + url + "'; write jdbc:postgresql://host:port/database");
+            throw new DcsRefusedException(
+                    key + " is not a JDBC URL; use the form jdbc:postgresql://host:port/database");
         }
         if (url.contains("password=")) {
-            throw new DcsRefusedException(key + " holds a password, which logs would show; use the key password");
+            throw new DcsRefusedException(key + " contains a password, which would appear in logs; move it to "
+                    + config.section() + ".password");
         }
         Properties properties = new Properties();
         config.settings().forEach((name, value) -> properties.setProperty(name, value.toString()));
         properties.setProperty("ApplicationName", "pgregent " + config.nodeName());
-        return new TableDcs(new Sessions(config.section(), url, properties));
+        return new TableDcs(new SessionFactory(config.section(), url, properties));
     }
 }

@@ -6,7 +6,6 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import org.jspecify.annotations.Nullable;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -17,32 +16,36 @@ import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** The store's calls as SQL. Each is one statement, so that no client can stop while it holds a lock; see {@code store.sql}. */
+/**
+ * Implements {@link Dcs} with the SQL functions in {@code store.sql}. Every transaction is a single statement, so a
+ * client that stalls cannot keep holding a lock.
+ */
 final class TableDcs implements Dcs {
 
     static final int VALUE_BYTES_MAX = 1 << 20;
 
-    private static final String BELOW = "SELECT path, value, version, lease FROM entry WHERE starts_with(path, ?)";
+    private static final String READ_PREFIX =
+            "SELECT path, value, version, lease FROM entry WHERE starts_with(path, ?)";
     private static final String WRITE = "SELECT * FROM write(?, ?, ?, ?::bigint, ?, ?)";
     private static final String GRANT =
             "INSERT INTO entry (path, until) VALUES ('lease:' || gen_random_uuid(), tick() + ?::interval) RETURNING path";
     private static final String RENEW = "SELECT renew(?, ?::interval)";
 
-    private final Calls calls;
-    private final Hints hints;
+    private final StatementRunner calls;
+    private final ChangeNotifier hints;
 
-    TableDcs(Sessions sessions) {
-        this.calls = new Calls(sessions);
-        this.hints = new Hints(sessions, calls);
+    TableDcs(SessionFactory sessions) {
+        this.calls = new StatementRunner(sessions);
+        this.hints = new ChangeNotifier(sessions, calls);
     }
 
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         long start = System.nanoTime();
-        one(timeout, "SELECT tick()", row -> true);
+        queryOne(timeout, "SELECT tick()", row -> true);
         TreeMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
         Duration left = timeout.minusNanos(System.nanoTime() - start);
-        calls.ask(left, BELOW, row -> entries.put(row.getString(1), entry(row)), prefix + "/");
+        calls.query(left, READ_PREFIX, row -> entries.put(row.getString(1), entry(row)), prefix + "/");
         return new DcsSnapshot(entries);
     }
 
@@ -55,8 +58,8 @@ final class TableDcs implements Dcs {
     public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException {
         if (value.length > VALUE_BYTES_MAX) {
-            throw new DcsRefusedException("the value of " + key + " has " + value.length + " bytes, this store takes "
-                    + VALUE_BYTES_MAX + " at most; make it smaller");
+            throw new DcsRefusedException("the value of " + key + " has " + value.length
+                    + " bytes, but this DCS accepts at most " + VALUE_BYTES_MAX);
         }
         return write(key, value, expect, lease.map(Lease::id).orElse(null), timeout);
     }
@@ -66,18 +69,17 @@ final class TableDcs implements Dcs {
         return write(key, null, expect, null, timeout);
     }
 
-    private WriteResult write(
-            String key, byte @Nullable [] value, Expect expect, @Nullable String lease, Duration timeout)
+    private WriteResult write(String key, byte[] value, Expect expect, String lease, Duration timeout)
             throws DcsException {
         boolean absent = expect instanceof Expect.Absent;
         String at = expect instanceof Expect.At state ? state.version().token() : null;
         String holder = expect instanceof Expect.HeldBy held ? held.lease().id() : null;
-        return one(timeout, WRITE, TableDcs::result, key, value, absent, at, holder, lease);
+        return queryOne(timeout, WRITE, TableDcs::result, key, value, absent, at, holder, lease);
     }
 
-    private <T> T one(Duration timeout, String sql, Calls.Reading<T> reader, @Nullable Object... arguments)
+    private <T> T queryOne(Duration timeout, String sql, StatementRunner.RowMapper<T> reader, Object... arguments)
             throws DcsException {
-        return calls.ask(timeout, sql, reader, arguments).get(0);
+        return calls.query(timeout, sql, reader, arguments).get(0);
     }
 
     private static WriteResult result(ResultSet row) throws SQLException {
@@ -89,32 +91,35 @@ final class TableDcs implements Dcs {
         };
     }
 
-    /** The session that listens ends by itself within a few seconds. */
+    /** Closes the idle connections. The LISTEN connection closes itself within a few seconds. */
     @Override
     public void close() {
         calls.close();
     }
 
-    /** The slack: a jump of the server's clock counts as one second, and no system corrects its clock faster than by a tenth. */
+    /**
+     * Grants a lease that may expire early by up to 1 s plus 10 % of the ttl (its slack). The DCS counts a jump of the
+     * server's clock as at most 1 s, and gradual clock correction speeds that clock up by at most 10 %.
+     */
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
         Duration slack = Duration.ofSeconds(1).plus(ttl.dividedBy(10));
         if (ttl.compareTo(slack.multipliedBy(2)) < 0) {
-            throw new DcsRefusedException("a ttl of " + ttl.toMillis() + " ms is too short for this store, which"
-                    + " may end it more than a second early; raise ttl to 5 s or more");
+            throw new DcsRefusedException("a ttl of " + ttl.toMillis() + " ms is too short for this DCS, where"
+                    + " a lease can expire more than 1 s early; raise ttl to 5 s or more");
         }
-        return new Lease(one(timeout, GRANT, row -> row.getString(1), ttl.toString()), ttl, slack);
+        return new Lease(queryOne(timeout, GRANT, row -> row.getString(1), ttl.toString()), ttl, slack);
     }
 
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
         String ttl = lease.ttl().toString();
-        return one(timeout, RENEW, row -> row.getBoolean(1), lease.id(), ttl);
+        return queryOne(timeout, RENEW, row -> row.getBoolean(1), lease.id(), ttl);
     }
 
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
-        one(timeout, RENEW, row -> row.getBoolean(1), lease.id(), null);
+        queryOne(timeout, RENEW, row -> row.getBoolean(1), lease.id(), null);
     }
 
     @Override

@@ -1,5 +1,2 @@
-/** A store of your own, as an example: one table of a plain PostgreSQL server. */
-@NullMarked
+/** An example of a custom DCS plug-in, which keeps its data in one table of a standalone PostgreSQL server. */
 package org.pgregent.example.table;
-
-import org.jspecify.annotations.NullMarked;

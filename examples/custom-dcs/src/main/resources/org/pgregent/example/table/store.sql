@@ -3,20 +3,20 @@ SELECT pg_advisory_xact_lock(hashtext('pgregent_store'));
 CREATE SCHEMA IF NOT EXISTS pgregent_store;
 CREATE SEQUENCE IF NOT EXISTS pgregent_store.version;
 
--- A row is a key ('/...'), a lease (its id), or the one clock (''). A key goes with its lease, whatever ends it.
+-- A row is a key (path '/...'), a lease (path = lease ID) or the clock (path ''). Deleting a lease cascades to its keys.
 CREATE TABLE IF NOT EXISTS pgregent_store.entry (
   path    text COLLATE "C" PRIMARY KEY,
   value   bytea,
   version bigint NOT NULL DEFAULT nextval('pgregent_store.version'),
   lease   text COLLATE "C" REFERENCES pgregent_store.entry ON DELETE CASCADE,
-  until   interval,    -- a lease: when it ends; the clock: what it shows
-  seen    timestamptz  -- the clock: the server's time when it was last moved
+  until   interval,    -- lease row: the clock value at which it expires; clock row: the current value
+  seen    timestamptz  -- clock row: the server's time when the clock was last advanced
 );
 INSERT INTO pgregent_store.entry (path, until, seen) VALUES ('', '0', clock_timestamp()) ON CONFLICT DO NOTHING;
 
--- Every call comes here first. It queues behind the others at the clock's row, so calls are judged one after the other, and
--- it moves the clock by what has passed since the last call, but never by more than a second: a server whose time is set
--- forward, or that was down, ends a lease early by that second at most. Then the leases that are over go, for good.
+-- Advances the clock and deletes expired leases. Every DCS call runs this first, and the lock on the clock row serializes them.
+-- The clock advances by the time since the previous call, but by at most one second, so a forward jump of the system time
+-- or server downtime shortens a lease by at most that second.
 CREATE OR REPLACE FUNCTION pgregent_store.tick() RETURNS interval LANGUAGE plpgsql AS $$
 DECLARE now interval;
 BEGIN
@@ -27,7 +27,7 @@ BEGIN
   RETURN now;
 END $$;
 
--- Renews a lease, or ends it if no time is given. False: there is no such lease any more.
+-- Renews a lease, or revokes it if ttl is NULL. Returns false if the lease no longer exists.
 CREATE OR REPLACE FUNCTION pgregent_store.renew(id text, ttl interval) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE now interval := tick();
 BEGIN
@@ -40,7 +40,7 @@ BEGIN
   RETURN false;
 END $$;
 
--- Writes a key, or deletes it if no value is given, if it is as expected.
+-- Writes a key, or deletes it if val is NULL, provided that the preconditions (absent, at, holder) hold. hang is the lease to attach.
 CREATE OR REPLACE FUNCTION pgregent_store.write(key text, val bytea, absent boolean, at bigint, holder text, hang text,
                                                 OUT result text, OUT current bigint) LANGUAGE plpgsql AS $$
 DECLARE old entry;

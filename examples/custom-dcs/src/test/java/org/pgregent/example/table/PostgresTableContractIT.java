@@ -13,21 +13,24 @@ import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
-/** Runs the store contract on a real server behind a proxy that simulates network faults. */
+/** Runs the DCS contract tests on a real PostgreSQL server, behind a proxy that simulates network faults. */
 class PostgresTableContractIT extends DcsContract {
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     @Override
     protected DcsFixture openFixture() throws Exception {
-        TableServer server = TableServer.start(folder.resolve("data"), folder, UnaryOperator.identity());
-        return new TableFixture(server, new TcpProxy(server.port()), folder);
+        TableServer server = TableServer.start(directory.resolve("data"), directory, UnaryOperator.identity());
+        return new TableFixture(server, new TcpProxy(server.port()), directory);
     }
 
-    private record TableFixture(TableServer server, TcpProxy network, Path folder) implements DcsFixture {
+    private record TableFixture(TableServer server, TcpProxy network, Path stateDirectory) implements DcsFixture {
 
-        /** A single server cannot be cut off from a quorum, and a restarted agent gets a new lease. */
+        /**
+         * Returns the contract test features that this DCS supports. Quorum loss is omitted because there is only one
+         * server, and lease resumption because a restarted agent gets a new lease.
+         */
         @Override
         public Set<Ability> abilities() {
             return EnumSet.of(Ability.OUTAGE, Ability.FREEZE, Ability.RESTART, Ability.ATOMIC_READ);
@@ -51,8 +54,8 @@ class PostgresTableContractIT extends DcsContract {
         @Override
         public Dcs connect(String node) throws Exception {
             return new PostgresTableProvider()
-                    .connect(
-                            new DcsConfig("postgres_table", TableServer.settings(network.port()), node, folder, ttl()));
+                    .connect(new DcsConfig(
+                            "postgres_table", TableServer.settings(network.port()), node, stateDirectory, ttl()));
         }
 
         @Override
@@ -62,7 +65,7 @@ class PostgresTableContractIT extends DcsContract {
 
         @Override
         public void recover() throws Exception {
-            network.pass();
+            network.restore();
         }
 
         @Override

@@ -31,10 +31,10 @@ class PostgresTableProviderTest {
 
     @Test
     void refusesAUrlOfSomethingElse() {
-        assertThatThrownBy(() -> connect(Map.of("url", "http://db")))
+        assertThatThrownBy(() -> connect(Map.of("url", "postgres://me:s3cret@db")))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContaining("postgres_table.url")
-                .hasMessageContaining("http://db")
+                .hasMessageNotContaining("s3cret")
                 .hasMessageContaining("jdbc:postgresql://host:port/database");
         assertThatThrownBy(() -> connect(Map.of())).isInstanceOf(DcsRefusedException.class);
     }
@@ -43,12 +43,12 @@ class PostgresTableProviderTest {
     void refusesAPasswordInTheUrlAndDoesNotShowIt() {
         assertThatThrownBy(() -> connect(Map.of("url", "jdbc:postgresql://db/x?password=hush")))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContaining("key password")
+                .hasMessageContaining("postgres_table.password")
                 .hasMessageNotContaining("hush");
     }
 
     @Test
-    void connectsWithoutAServerAndTheFirstCallTellsThatThereIsNone() throws Exception {
+    void connectsLazilyAndTheFirstCallReportsAnUnreachableServer() throws Exception {
         try (Dcs dcs = connect(Map.of("url", "jdbc:postgresql://127.0.0.1:1/postgres", "user", "nobody"))) {
             assertThatThrownBy(() -> dcs.readAll("/x", Duration.ofSeconds(5)))
                     .isInstanceOf(DcsUnavailableException.class)

@@ -19,24 +19,27 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.postgresql.Driver;
 
 /**
- * A PostgreSQL server for the store, on a free port of the loopback interface. PostgreSQL does not run as root, so a test that
- * runs as root passes {@code asUser}, which makes a command run as another user.
+ * A PostgreSQL server that holds the DCS table, on a free loopback port. PostgreSQL refuses to run as root, so a test
+ * that runs as root passes {@code asUser}, which wraps a command so that it runs as another user.
  */
 public final class TableServer implements AutoCloseable {
 
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String USER = "store";
     private static final String PASSWORD = "secret-of-the-store";
     private static final String INITIALIZE = "umask 077; printf %s \"$3\" >\"$2.pw\" && \"$1\" -D \"$2\" -U " + USER
             + " -A scram-sha-256 --pwfile=\"$2.pw\" -E UTF8 --no-sync && rm \"$2.pw\"";
-    /** Signals all processes of the server. Each one has its own session, and may end before it gets the signal. */
+    /**
+     * A script that signals the postmaster and each child. Every child is in its own process group and may exit before
+     * it is signaled.
+     */
     private static final String SIGNAL =
             "for child in $(ps -o pid= --ppid \"$2\"); do kill -\"$1\" \"$child\" || ! kill -0 \"$child\";"
                     + " done; kill -\"$1\" \"$2\"";
 
     /**
-     * Stops the postmaster first: then no new process starts, and ended ones stay in the list. Waits until it has stopped,
-     * because on a busy machine a signal takes effect late.
+     * A script that suspends the server with SIGSTOP, postmaster first, so that no child is forked or reaped meanwhile.
+     * It waits until the processes have stopped, because a signal can take effect late on a busy machine.
      */
     private static final String FREEZE =
             "kill -STOP \"$1\" || exit 1; until ps -o stat= -p \"$1\" | grep -q '^T'; do sleep 0.01; done;"
@@ -50,8 +53,10 @@ public final class TableServer implements AutoCloseable {
     private ServerProcess process;
 
     /**
-     * @param data does not exist yet; the server's user must be able to create it
-     * @param logs exists; this process must be able to write to it
+     * Runs initdb and starts the server.
+     *
+     * @param data the data directory, which must not exist yet; the server's OS user must be able to create it
+     * @param logs an existing directory for log files, writable by this process
      */
     public static TableServer start(Path data, Path logs, UnaryOperator<List<String>> asUser)
             throws IOException, InterruptedException {
@@ -72,14 +77,16 @@ public final class TableServer implements AutoCloseable {
         return port;
     }
 
-    /** The section {@code postgres_table} for this server, or for a proxy in front of it. */
+    /**
+     * Returns the {@code postgres_table} configuration section for the given port, which is the server's or a proxy's.
+     */
     public static Map<String, Object> settings(int port) {
         return Map.of("url", "jdbc:postgresql://127.0.0.1:" + port + "/postgres", "user", USER, "password", PASSWORD);
     }
 
-    /** Starts the server, also after {@link #kill}, and waits until it answers. */
+    /** Starts the server, or restarts it after {@link #kill}, and waits until it accepts queries. */
     public void start() throws IOException, InterruptedException {
-        long end = System.nanoTime() + PATIENCE.toNanos();
+        long end = System.nanoTime() + TIMEOUT.toNanos();
         while (true) {
             if (process == null || !process.alive()) {
                 process = ServerProcess.start("store", logs, asUser.apply(command()));
@@ -89,7 +96,8 @@ public final class TableServer implements AutoCloseable {
                 return;
             } catch (SQLException notYet) {
                 if (System.nanoTime() - end > 0) {
-                    throw new IOException("the server does not answer: " + process.log(), notYet);
+                    throw new IOException(
+                            "PostgreSQL did not accept connections in time; its log: " + process.log(), notYet);
                 }
                 TimeUnit.MILLISECONDS.sleep(50);
             }
@@ -112,7 +120,7 @@ public final class TableServer implements AutoCloseable {
         }
     }
 
-    /** Connects as the store's role. */
+    /** Connects as the database role that the DCS plug-in uses. */
     public Connection connect() throws SQLException {
         Properties properties = new Properties();
         properties.setProperty("user", USER);
@@ -142,18 +150,18 @@ public final class TableServer implements AutoCloseable {
     private void shell(String script, String... arguments) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("sh", "-c", script, "sh"));
         command.addAll(List.of(arguments));
-        Path said = logs.resolve("shell.log");
+        Path output = logs.resolve("shell.log");
         Process shell = new ProcessBuilder(asUser.apply(command))
                 .redirectErrorStream(true)
-                .redirectOutput(ProcessBuilder.Redirect.to(said.toFile()))
+                .redirectOutput(ProcessBuilder.Redirect.to(output.toFile()))
                 .directory(Path.of("/").toFile())
                 .start();
-        if (!shell.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)) {
+        if (!shell.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             shell.destroyForcibly();
-            throw new IOException(script + " did not end");
+            throw new IOException(script + " did not exit in time");
         }
         if (shell.exitValue() != 0) {
-            throw new IOException(script + " failed: " + Files.readString(said));
+            throw new IOException(script + " failed: " + Files.readString(output));
         }
     }
 

@@ -36,8 +36,8 @@ import org.pgregent.dcs.testkit.RunningTime;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /**
- * Tests that are special to this store: the server's clock jumps, its network is silent, it loses its data, or it refuses the
- * login.
+ * Tests faults specific to the table-based DCS: clock jumps, server downtime, a network that drops packets, a locked
+ * table, fsync turned off, and failed authentication.
  */
 @Tag("long")
 @Timeout(180)
@@ -48,13 +48,13 @@ class TableServerFaultsIT {
     private static final byte[] VALUE = "x".getBytes(StandardCharsets.UTF_8);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static TableServer server;
 
     @BeforeAll
     static void start() throws Exception {
-        server = TableServer.start(folder.resolve("data"), folder, UnaryOperator.identity());
+        server = TableServer.start(directory.resolve("data"), directory, UnaryOperator.identity());
     }
 
     @AfterAll
@@ -63,7 +63,7 @@ class TableServerFaultsIT {
     }
 
     private static Dcs connect(Map<String, Object> settings) throws DcsException {
-        return new PostgresTableProvider().connect(new DcsConfig("postgres_table", settings, "n1", folder, TTL));
+        return new PostgresTableProvider().connect(new DcsConfig("postgres_table", settings, "n1", directory, TTL));
     }
 
     private static Dcs connect() throws DcsException {
@@ -71,10 +71,9 @@ class TableServerFaultsIT {
     }
 
     /**
-     * Repeats a call that does no harm if it takes effect twice: the server cancels statements after five seconds, and a busy
-     * machine may need longer.
+     * Retries an idempotent call, because statement_timeout is 5 s and a statement may take longer on a busy machine.
      */
-    private static <T> T atLast(Callable<T> call) throws Exception {
+    private static <T> T retry(Callable<T> call) throws Exception {
         long end = System.nanoTime() + 2 * CALL.toNanos();
         while (true) {
             try {
@@ -89,28 +88,25 @@ class TableServerFaultsIT {
     }
 
     private static boolean has(Dcs dcs, String key) throws Exception {
-        return atLast(() -> dcs.readAll("/t", CALL)).get(key).isPresent();
+        return retry(() -> dcs.readAll("/t", CALL)).get(key).isPresent();
     }
 
     private static void put(Dcs dcs, String key, Optional<Lease> lease) throws Exception {
-        atLast(() -> dcs.put(key, VALUE, Expect.anything(), lease, CALL));
+        retry(() -> dcs.put(key, VALUE, Expect.anything(), lease, CALL));
     }
 
     private static Lease grant(Dcs dcs, Duration ttl) throws Exception {
-        return atLast(() -> dcs.grant(ttl, CALL));
+        return retry(() -> dcs.grant(ttl, CALL));
     }
 
     private static void revoke(Dcs dcs, Lease lease) throws Exception {
-        atLast(() -> {
+        retry(() -> {
             dcs.revoke(lease, CALL);
             return true;
         });
     }
 
-    /**
-     * Moves the time in the table at which the server's clock was last seen. For the store this is the same as a jump of the
-     * clock.
-     */
+    /** Simulates a jump of the server's clock by shifting the last-seen timestamp in the table's clock row. */
     private static void setTimeForward(String by) throws Exception {
         server.execute("UPDATE pgregent_store.entry SET seen = seen - interval '" + by + "' WHERE path = ''");
     }
@@ -142,21 +138,21 @@ class TableServerFaultsIT {
                 TimeUnit.MILLISECONDS.sleep(20);
             }
             assertThat(Duration.ofNanos(System.nanoTime() - before)).isGreaterThanOrEqualTo(lease.safeTtl());
-            assertThat(atLast(() -> holder.renew(lease, CALL))).isFalse();
+            assertThat(retry(() -> holder.renew(lease, CALL))).isFalse();
         }
     }
 
-    /** While the server is down, no lease can be renewed, so that time does not count. */
+    /** Server downtime does not count against a lease's ttl, because the lease cannot be renewed during that time. */
     @Test
     void aServerThatWasDownEndsNoLease() throws Exception {
         try (Dcs holder = connect()) {
-            // Long enough that it does not end if the machine is busy before or after the outage.
+            // Use a long ttl, so that the lease does not expire if the machine is busy before or after the outage.
             Lease lease = grant(holder, TTL.multipliedBy(3));
             put(holder, "/t/down", Optional.of(lease));
             server.kill();
             TimeUnit.NANOSECONDS.sleep(lease.ttl().toNanos());
             server.start();
-            assertThat(atLast(() -> holder.renew(lease, CALL))).isTrue();
+            assertThat(retry(() -> holder.renew(lease, CALL))).isTrue();
             assertThat(has(holder, "/t/down")).isTrue();
             revoke(holder, lease);
         }
@@ -176,14 +172,16 @@ class TableServerFaultsIT {
                         .isNotInstanceOf(DcsRefusedException.class);
                 assertThat(RunningTime.since(start)).isLessThan(shortTime.plusSeconds(5));
             }
-            network.pass();
+            network.restore();
             network.halfClose();
-            assertThat(atLast(() -> dcs.readAll("/t", Duration.ofSeconds(5))).entries())
+            assertThat(retry(() -> dcs.readAll("/t", Duration.ofSeconds(5))).entries())
                     .isNotEmpty();
         }
     }
 
-    /** Another session locks the table: calls must fail in time and say that nothing was changed. */
+    /**
+     * While another session locks the table, a call must fail within its timeout and report that nothing was changed.
+     */
     @Test
     void aForeignLockIsNotWaitedForBeyondTheTimeout() throws Exception {
         try (Dcs dcs = connect()) {
@@ -206,9 +204,9 @@ class TableServerFaultsIT {
         try (Dcs dcs = connect()) {
             assertThatThrownBy(() -> {
                         while (true) {
-                            // A session that was opened before the server reloaded its configuration still has the old
-                            // setting.
-                            readAnew();
+                            // Reconnect until the server has reloaded its configuration; fsync is checked only when a
+                            // connection is opened.
+                            readOnNewConnection();
                         }
                     })
                     .isInstanceOf(DcsRefusedException.class)
@@ -218,22 +216,25 @@ class TableServerFaultsIT {
         } finally {
             server.execute("ALTER SYSTEM RESET fsync");
             server.execute("SELECT pg_reload_conf()");
-            awaitAdmission();
+            awaitFsyncOn();
         }
     }
 
-    private static void readAnew() throws Exception {
+    private static void readOnNewConnection() throws Exception {
         try (Dcs next = connect()) {
             has(next, "/t/any");
         }
     }
 
-    /** The server reloads its configuration with a delay, and the next test needs the new one. */
-    private static void awaitAdmission() throws Exception {
+    /**
+     * Waits until the DCS plug-in, which refuses a server with fsync off, can connect again. The reload that turns
+     * fsync back on is asynchronous, and must have finished before the next test starts.
+     */
+    private static void awaitFsyncOn() throws Exception {
         long end = System.nanoTime() + CALL.toNanos();
         while (true) {
             try {
-                readAnew();
+                readOnNewConnection();
                 return;
             } catch (DcsRefusedException notYet) {
                 assertThat(System.nanoTime() - end).as(notYet.getMessage()).isNegative();
@@ -255,7 +256,7 @@ class TableServerFaultsIT {
         }
     }
 
-    /** Prints the figures for the README and checks nothing. */
+    /** Prints the latency measurements for the README; asserts nothing. */
     @Test
     void measures() throws Exception {
         try (Dcs dcs = connect();
@@ -280,7 +281,7 @@ class TableServerFaultsIT {
         List<Long> took = new ArrayList<>();
         for (int i = 0; i < 100; i++) {
             long start = System.nanoTime();
-            atLast(step);
+            retry(step);
             took.add(System.nanoTime() - start);
         }
         Collections.sort(took);

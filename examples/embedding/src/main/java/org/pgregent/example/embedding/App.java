@@ -1,9 +1,9 @@
 package org.pgregent.example.embedding;
 
 import java.nio.file.Path;
-import org.pgregent.launcher.api.PgRegent;
+import org.pgregent.PgRegent;
 
-/** A program that looks after the PostgreSQL beside it. */
+/** A minimal application that embeds the pgregent agent to manage the local PostgreSQL server. */
 public final class App {
 
     private App() {}

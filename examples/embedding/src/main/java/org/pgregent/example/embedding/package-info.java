@@ -1,3 +1,2 @@
-/** An agent within a program of one's own. */
-@org.jspecify.annotations.NullMarked
+/** An example of embedding the pgregent agent in a Java application. */
 package org.pgregent.example.embedding;

@@ -21,19 +21,19 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.PgRegent;
+import org.pgregent.PgRegentException;
+import org.pgregent.Role;
 import org.pgregent.dcs.testkit.FreePorts;
-import org.pgregent.launcher.api.PgRegent;
-import org.pgregent.launcher.api.PgRegentException;
-import org.pgregent.launcher.api.Role;
 
 /**
- * Runs the example as its own process, then the same node inside this process, with a real PostgreSQL and an embedded quorum of
- * one server.
+ * Runs the example in a separate process, then restarts the same node inside the test's JVM. Uses a real PostgreSQL and
+ * a single embedded ZooKeeper server.
  */
 @Timeout(600)
 class EmbeddingIT {
 
-    private static final int PATIENCE_SECONDS = 180;
+    private static final int TIMEOUT_SECONDS = 180;
 
     private static final String CONFIGURATION = """
             scope: embedded
@@ -57,15 +57,16 @@ class EmbeddingIT {
             """;
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private List<Integer> ports;
 
     private Path configure() throws Exception {
         ports = FreePorts.take(5);
         return Files.writeString(
-                folder.resolve("node.yml"),
-                CONFIGURATION.formatted(ports.get(0), ports.get(1), ports.get(2), ports.get(3), ports.get(4), folder));
+                directory.resolve("node.yml"),
+                CONFIGURATION.formatted(
+                        ports.get(0), ports.get(1), ports.get(2), ports.get(3), ports.get(4), directory));
     }
 
     private void execute(String sql) throws Exception {
@@ -77,11 +78,11 @@ class EmbeddingIT {
     }
 
     private boolean postgresRuns() {
-        return Files.exists(folder.resolve("data").resolve("postmaster.pid"));
+        return Files.exists(directory.resolve("data").resolve("postmaster.pid"));
     }
 
     @Test
-    void looksAfterPostgresAndStopsInOrder() throws Exception {
+    void managesPostgresAndShutsDownCleanly() throws Exception {
         Path configuration = configure();
         exampleBecomesPrimaryAndEndsOnASignal(configuration);
         assertThat(postgresRuns()).isFalse();
@@ -96,36 +97,38 @@ class EmbeddingIT {
                         System.getProperty("java.class.path"),
                         App.class.getName(),
                         configuration.toString()))
-                .redirectError(folder.resolve("app.log").toFile())
+                .redirectError(directory.resolve("app.log").toFile())
                 .start();
         try (BufferedReader out =
                 new BufferedReader(new InputStreamReader(app.getInputStream(), StandardCharsets.UTF_8))) {
-            hear(out, "now PRIMARY");
+            awaitRole(out, "now PRIMARY");
             execute("CREATE TABLE kept AS SELECT 1 AS one");
             // Process.destroy() would close the streams that are read here.
             app.toHandle().destroy();
-            hear(out, "now NONE");
-            assertThat(app.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS)).isTrue();
+            awaitRole(out, "now NONE");
+            assertThat(app.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)).isTrue();
         } finally {
             app.destroyForcibly();
         }
     }
 
     /**
-     * Waits for this line. Other roles may come before it: if PostgreSQL is busy and does not answer, the role is NONE for a
-     * moment.
+     * Reads output until the expected line appears. Other roles may be printed first, such as NONE while PostgreSQL is
+     * too busy to respond.
      */
-    private void hear(BufferedReader out, String wanted) throws IOException {
+    private void awaitRole(BufferedReader out, String wanted) throws IOException {
         String line;
         do {
             line = out.readLine();
-            assertThat(line).as(() -> wanted + ", in the log: " + log()).isNotNull();
+            assertThat(line)
+                    .as(() -> "the application exited before printing '" + wanted + "'; its log: " + log())
+                    .isNotNull();
         } while (!line.equals(wanted));
     }
 
     private String log() {
         try {
-            return Files.readString(folder.resolve("app.log"));
+            return Files.readString(directory.resolve("app.log"));
         } catch (IOException e) {
             return e.toString();
         }
@@ -134,32 +137,34 @@ class EmbeddingIT {
     private static void theSameNodeWithinThisProgram(Path configuration) throws Exception {
         BlockingQueue<Role> roles = new LinkedBlockingQueue<>();
         try (PgRegent agent = PgRegent.from(configuration).onRole(roles::add).start()) {
-            // A former primary may be a replica for a moment after its restart.
-            hear(roles, Role.PRIMARY);
-            long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
+            // Wait for the PRIMARY role, because the restarted node may report itself as a replica first.
+            awaitRole(roles, Role.PRIMARY);
+            long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
             while (agent.role() != Role.PRIMARY || !agent.leader().equals(Optional.of("n1"))) {
                 assertThat(System.nanoTime() - end)
-                        .as("%s, led by %s", agent.role(), agent.leader())
+                        .as(
+                                "waiting for n1 to become the leader; role is %s, leader is %s",
+                                agent.role(), agent.leader())
                         .isNegative();
                 TimeUnit.MILLISECONDS.sleep(20);
             }
             assertThatThrownBy(() -> PgRegent.from(configuration).start())
-                    .as("a second agent for one folder")
+                    .as("starting a second agent on the same data directory")
                     .isInstanceOf(PgRegentException.class);
         }
-        hear(roles, Role.NONE);
+        awaitRole(roles, Role.NONE);
     }
 
-    private static void hear(BlockingQueue<Role> roles, Role wanted) throws InterruptedException {
+    private static void awaitRole(BlockingQueue<Role> roles, Role wanted) throws InterruptedException {
         Role role;
         do {
-            role = roles.poll(PATIENCE_SECONDS, TimeUnit.SECONDS);
+            role = roles.poll(TIMEOUT_SECONDS, TimeUnit.SECONDS);
             assertThat(role).as("waiting for %s", wanted).isNotNull();
         } while (role != wanted);
     }
 
     @Test
-    void whatIsWrongIsToldAtOnce() {
+    void startReportsAllConfigurationErrors() {
         assertThatThrownBy(() -> PgRegent.from(Map.of("name", "n1")).start())
                 .isInstanceOfSatisfying(PgRegentException.class, e -> assertThat(e.problems())
                         .anyMatch(problem -> problem.startsWith("scope is not defined"))

@@ -10,18 +10,22 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.DcsKeys;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Schema;
+import org.pgregent.launcher.config.schema.Section;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 
-/**
- * The configuration of a client such as regentctl: where the cluster's keys are, and how its members are
- * asked. An agent's own file will do; so will one with nothing but the section of the store.
- */
+/** The configuration of a client such as regentctl: an agent's file, or a file with only a DCS section. */
 public final class ClientConfig {
 
-    /** Nothing is ever put on a lease by a visitor; this only sets how long a connection may stay silent. */
+    /** The TTL for the client's DCS connection. A client holds no lease, so it acts only as a timeout. */
     private static final Duration TTL = Duration.ofSeconds(20);
 
-    private static final String NO_STORE =
+    private static final String NO_DCS =
             "Can not find suitable configuration of distributed configuration store\n" + "Available implementations: ";
 
     private final Document document;
@@ -30,21 +34,19 @@ public final class ClientConfig {
         this.document = document;
     }
 
-    /**
-     * @param file empty for none: then the {@code PATRONI_*} variables may be enough
-     * @param storeUrl in place of the stores that are configured, such as {@code etcd3://10.0.0.7:2379/namespace}; empty for none
-     */
-    public static ClientConfig read(Optional<Path> file, Map<String, String> environment, Optional<String> storeUrl)
+    /** Reads the file, if given, and the {@code PATRONI_*} variables. {@code dcsUrl} replaces the DCS section. */
+    public static ClientConfig read(Optional<Path> file, Map<String, String> environment, Optional<String> dcsUrl)
             throws ConfigException {
-        boolean variables = environment.keySet().stream().anyMatch(name -> name.startsWith(Variables.PREFIX));
+        boolean variables =
+                environment.keySet().stream().anyMatch(name -> name.startsWith(EnvironmentVariables.PREFIX));
         Document document = file.isPresent() || variables ? ConfigSource.read(file, environment) : Document.EMPTY;
-        return new ClientConfig(storeUrl.isPresent() ? at(storeUrl.get(), document) : document);
+        return new ClientConfig(dcsUrl.isPresent() ? withDcsUrl(dcsUrl.get(), document) : document);
     }
 
-    private static Document at(String url, Document document) throws ConfigException {
-        StoreUrl store = StoreUrl.parse(url);
+    private static Document withDcsUrl(String url, Document document) throws ConfigException {
+        DcsUrl store = DcsUrl.parse(url);
         Document changed = document;
-        for (String section : StoreKeys.SECTIONS) {
+        for (String section : DcsKeys.SECTIONS) {
             changed = changed.without(List.of(section));
         }
         changed = changed.with(Map.of(store.scheme(), store.settings()), "--dcs-url");
@@ -61,7 +63,6 @@ public final class ClientConfig {
         return text("scope");
     }
 
-    /** One value as text; empty if it is missing or empty. */
     public Optional<String> text(String path) {
         return document.at(List.of(path.split("\\.")))
                 .filter(value -> !(value instanceof Map || value instanceof List))
@@ -73,43 +74,42 @@ public final class ClientConfig {
         return text(path).flatMap(Conversions::bool).orElse(false);
     }
 
-    /** Where the cluster's keys are in the store. */
     public String basePath(String scope) {
         String namespace = text("namespace")
-                .orElseGet(() -> Schema.local().key("namespace").fallback());
+                .orElseGet(() -> Schema.local().key("namespace").defaultValue());
         return ("/" + namespace + "/" + scope).replaceAll("/+", "/");
     }
 
-    /** {@code user:password} for requests that change something. */
+    /** Returns {@code user:password} for unsafe (state-changing) REST API requests. */
     public Optional<String> credentials() {
-        return login("ctl.authentication").or(() -> login("restapi.authentication"));
+        return credentialsIn("ctl.authentication").or(() -> credentialsIn("restapi.authentication"));
     }
 
-    private Optional<String> login(String section) {
+    private Optional<String> credentialsIn(String section) {
         return text(section + ".username")
                 .flatMap(user -> text(section + ".password").map(password -> user + ":" + password));
     }
 
-    /** A connection to the store, which starts none of its servers. */
+    /** Connects to the DCS as a client, without starting an embedded DCS server. */
     public Dcs connect() throws ConfigException, DcsException {
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
         List<String> problems = new ArrayList<>();
-        Optional<LauncherConfig.Store> store =
-                LauncherConfig.store(new Section("", document.values(), problems), catalog, problems);
+        Optional<LauncherConfig.DcsSection> store =
+                LauncherConfig.dcs(new Section("", document.values(), problems), catalog, problems);
         if (store.isEmpty()) {
-            boolean none = StoreKeys.SECTIONS.stream().noneMatch(document.values()::containsKey);
-            throw none ? new ConfigException(NO_STORE + catalog.sections()) : new ConfigException(problems);
+            boolean none = DcsKeys.SECTIONS.stream().noneMatch(document.values()::containsKey);
+            throw none ? new ConfigException(NO_DCS + catalog.sections()) : new ConfigException(problems);
         }
-        // Visitors keep nothing: the folder is never made.
+        // DcsConfig requires a state directory, but a client keeps no state, so this directory is never created.
         Path nowhere = Path.of(System.getProperty("java.io.tmpdir"), "regentctl-keeps-nothing");
         return store.get()
                 .provider()
                 .visit(new DcsConfig(store.get().section(), store.get().settings(), "regentctl", nowhere, TTL));
     }
 
-    /** It holds passwords. */
+    /** Omits the values, which include passwords. */
     @Override
     public String toString() {
-        return "configuration of a visitor";
+        return "client configuration";
     }
 }

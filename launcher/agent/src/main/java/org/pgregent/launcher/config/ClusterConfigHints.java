@@ -4,23 +4,26 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.launcher.config.schema.Problem;
+import org.pgregent.launcher.config.schema.SchemaCheck;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Says once for each change which keys of the cluster's configuration do nothing there. */
+/** Warns about keys in the dynamic configuration that are ignored. A warning is not repeated while its key stays unchanged. */
 public final class ClusterConfigHints {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterConfigHints.class);
 
     private Optional<Map<String, Object>> seen = Optional.empty();
-    private List<String> told = List.of();
+    private List<String> logged = List.of();
 
-    public void onPass(StatusBoard.Pass pass) {
-        pass.cluster().config().ifPresent(config -> look(config.value().document()));
+    public void onPass(StatusBoard.Cycle pass) {
+        pass.cluster()
+                .config()
+                .ifPresent(config -> logNewWarnings(config.value().document()));
     }
 
-    /** Returns what was said. */
-    List<String> look(Map<String, Object> document) {
+    List<String> logNewWarnings(Map<String, Object> document) {
         if (seen.equals(Optional.of(document))) {
             return List.of();
         }
@@ -28,8 +31,9 @@ public final class ClusterConfigHints {
         List<String> lines = SchemaCheck.ignoredInDynamic(document).stream()
                 .map(Problem::line)
                 .toList();
-        List<String> news = lines.stream().filter(line -> !told.contains(line)).toList();
-        told = lines;
+        List<String> news =
+                lines.stream().filter(line -> !logged.contains(line)).toList();
+        logged = lines;
         news.forEach(LOG::warn);
         return news;
     }

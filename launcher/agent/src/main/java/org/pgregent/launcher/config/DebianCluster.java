@@ -11,8 +11,8 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Debian starts each PostgreSQL under {@code /etc/postgresql} at boot unless it is told not to: an old primary would take writes
- * before its agent is there to stop it.
+ * Detects whether Debian starts this PostgreSQL at boot, as it does by default for clusters under
+ * {@code /etc/postgresql}. A former primary would then accept writes before its agent is running.
  */
 public final class DebianCluster {
 
@@ -21,23 +21,22 @@ public final class DebianCluster {
 
     private DebianCluster() {}
 
-    /** What to do about it, if this data folder is started by others, too. */
-    public static Optional<String> alsoStarts(Path dataDir, Optional<Path> configDir) {
-        return alsoStarts(ALL, dataDir, configDir);
+    public static Optional<String> autostartWarning(Path dataDir, Optional<Path> configDir) {
+        return autostartWarning(ALL, dataDir, configDir);
     }
 
-    static Optional<String> alsoStarts(Path all, Path dataDir, Optional<Path> configDir) {
-        return below(all)
-                .flatMap(DebianCluster::below)
+    static Optional<String> autostartWarning(Path all, Path dataDir, Optional<Path> configDir) {
+        return listDirectory(all)
+                .flatMap(DebianCluster::listDirectory)
                 .filter(folder -> isAutomatic(folder.resolve("start.conf")))
                 .filter(folder -> isSame(folder, configDir) || isSame(dataDir, dataOf(folder)))
                 .findFirst()
-                .map(folder -> folder.resolve("start.conf")
-                        + " says auto: Debian starts this PostgreSQL at boot, too, with no guard. Write manual there");
+                .map(
+                        folder -> folder.resolve("start.conf")
+                                + " is set to auto, so Debian starts this PostgreSQL at boot, outside the agent's control. Change it to manual");
     }
 
-    /** Nothing where there is none, or none for us to read. */
-    private static Stream<Path> below(Path folder) {
+    private static Stream<Path> listDirectory(Path folder) {
         try (Stream<Path> entries = Files.list(folder)) {
             return entries.toList().stream();
         } catch (IOException | UncheckedIOException notForUs) {

@@ -1,7 +1,7 @@
 package org.pgregent.launcher.config;
 
-import static org.pgregent.launcher.config.Problem.Severity.ERROR;
-import static org.pgregent.launcher.config.Problem.Severity.IGNORABLE;
+import static org.pgregent.launcher.config.schema.Problem.Severity.ERROR;
+import static org.pgregent.launcher.config.schema.Problem.Severity.IGNORABLE;
 
 import java.io.IOException;
 import java.net.InetAddress;
@@ -22,22 +22,21 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Problem;
 import org.pgregent.launcher.security.Ownership;
 import org.pgregent.pg.process.Programs;
 
-/**
- * Holds a document against this machine and what can be reached from it: ports, folders, programs, servers of the store. Most
- * of what it finds may be right by the time the agent starts, and is ignorable.
- */
+/** Checks a configuration against this host's ports, paths and programs. Most findings do not block startup. */
 public final class HostCheck {
 
-    private static final int PATIENCE_MILLIS = 2000;
-    private static final List<String> ONLY_HERE = List.of("127.0.0.1", "0.0.0.0", "*", "::1", "localhost");
+    private static final int CONNECT_TIMEOUT_MILLIS = 2000;
+    private static final List<String> LOCAL_ONLY_HOSTS = List.of("127.0.0.1", "0.0.0.0", "*", "::1", "localhost");
     private static final List<String> PROGRAMS =
             List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind");
     private static final Pattern HOST_PORT =
             Pattern.compile("(?:[a-z]+://)?(?:[^@/]*@)?(\\[[^]]+]|[^:/]*)(?::(\\d+))?(?:/.*)?");
-    private static final Map<String, Integer> STORE_PORTS =
+    private static final Map<String, Integer> DCS_PORTS =
             Map.of("consul", 8500, "etcd", 2379, "etcd3", 2379, "zookeeper", 2181);
 
     private final Document document;
@@ -47,21 +46,21 @@ public final class HostCheck {
         this.document = document;
     }
 
-    /** @param listenPorts whether to see if the ports to listen at are free: not so beside a running agent */
+    /** Runs all checks. Pass false for {@code listenPorts} if a running agent already occupies the listen ports. */
     public static List<Problem> of(Document document, boolean listenPorts) {
         HostCheck check = new HostCheck(document);
         for (String section : List.of("restapi", "postgresql")) {
-            check.published(section);
+            check.checkConnectAddress(section);
             if (listenPorts) {
-                check.free(section, section.equals("restapi") ? 8008 : 5432);
+                check.checkListenPort(section, section.equals("restapi") ? 8008 : 5432);
             }
         }
-        check.dataDir();
-        check.startedByOthers();
-        check.stateDir();
-        check.programs();
-        check.logDir();
-        check.store();
+        check.checkDataDir();
+        check.checkDebianAutostart();
+        check.checkStateDir();
+        check.checkPrograms();
+        check.checkLogDir();
+        check.checkDcs();
         WatchdogSection.onThisHost(document).ifPresent(check.problems::add);
         return List.copyOf(check.problems);
     }
@@ -74,22 +73,22 @@ public final class HostCheck {
         problems.add(Problem.of(severity, path, value, reason, remedy));
     }
 
-    private void published(String section) {
+    private void checkConnectAddress(String section) {
         String key = section + ".connect_address";
         text(key).ifPresent(address -> {
             Matcher parts = HOST_PORT.matcher(address);
-            if (parts.matches() && ONLY_HERE.contains(parts.group(1).replaceAll("[\\[\\]]", ""))) {
+            if (parts.matches() && LOCAL_ONLY_HOSTS.contains(parts.group(1).replaceAll("[\\[\\]]", ""))) {
                 add(
                         IGNORABLE,
                         key,
                         address,
                         "must not contain \"127.0.0.1\", \"0.0.0.0\", \"*\", \"::1\", \"localhost\"",
-                        "write the address other hosts reach this one at");
+                        "use an address at which other hosts can reach this node");
             }
         });
     }
 
-    private void free(String section, int usual) {
+    private void checkListenPort(String section, int defaultPort) {
         String key = section + ".listen";
         String listen = text(key).orElse("");
         int comma = listen.lastIndexOf(',');
@@ -97,7 +96,7 @@ public final class HostCheck {
         if (listen.isEmpty() || !last.matches()) {
             return;
         }
-        int port = port(last.group(2), usual);
+        int port = port(last.group(2), defaultPort);
         List<String> hosts = new ArrayList<>(
                 comma < 0 ? List.of() : Arrays.asList(listen.substring(0, comma).split(",")));
         hosts.add(last.group(1));
@@ -115,17 +114,15 @@ public final class HostCheck {
                         IGNORABLE,
                         key,
                         listen,
+                        taken ? "Port " + port + " is already in use." : "cannot be bound (" + e.getMessage() + ")",
                         taken
-                                ? "Port " + port + " is already in use."
-                                : "cannot be listened at (" + e.getMessage() + ")",
-                        taken
-                                ? "free it, or use --ignore-listen-port beside a running agent"
-                                : "write an address of this host");
+                                ? "free the port, or use --ignore-listen-port if the agent is already running"
+                                : "use an address of this host");
             }
         }
     }
 
-    private void dataDir() {
+    private void checkDataDir() {
         text("postgresql.data_dir").ifPresent(text -> path(text).ifPresent(dir -> {
             if (Files.isDirectory(dir) && !isEmpty(dir) && !Files.exists(dir.resolve("global/pg_control"))) {
                 add(
@@ -133,32 +130,32 @@ public final class HostCheck {
                         "postgresql.data_dir",
                         text,
                         "doesn't look like a valid data directory",
-                        "name another one, or empty it");
+                        "specify another directory, or empty this one");
             }
         }));
     }
 
-    private void startedByOthers() {
+    private void checkDebianAutostart() {
         text("postgresql.data_dir")
                 .flatMap(HostCheck::path)
-                .flatMap(dir -> DebianCluster.alsoStarts(
+                .flatMap(dir -> DebianCluster.autostartWarning(
                         dir, text("postgresql.config_dir").flatMap(HostCheck::path)))
                 .ifPresent(why ->
                         problems.add(new Problem(IGNORABLE, "postgresql.data_dir", "postgresql.data_dir: " + why)));
     }
 
-    /** The check may run as another user than the agent. */
-    private void stateDir() {
+    /** Checks the state directory. A problem is not fatal, because the agent may run as a different user. */
+    private void checkStateDir() {
         text("regent.state_dir")
                 .flatMap(HostCheck::path)
                 .or(() -> text("postgresql.data_dir")
                         .or(() -> text("zookeeper.embedded.data_dir"))
                         .flatMap(HostCheck::path)
-                        .map(StateFolder::usual))
+                        .map(StateDirectory::defaultFor))
                 .filter(Path::isAbsolute)
-                .ifPresent(folder -> StateFolder.obstacle(folder)
+                .ifPresent(directory -> StateDirectory.accessProblem(directory)
                         .ifPresent(why -> problems.add(new Problem(
-                                IGNORABLE, "regent.state_dir", "regent.state_dir '" + folder + "' " + why))));
+                                IGNORABLE, "regent.state_dir", "regent.state_dir '" + directory + "' " + why))));
     }
 
     private static boolean isEmpty(Path dir) {
@@ -166,20 +163,25 @@ public final class HostCheck {
             return entries.map(entry -> String.valueOf(entry.getFileName()))
                     .allMatch(name -> name.startsWith(".") || name.equals("lost+found"));
         } catch (IOException unreadable) {
-            // A folder of another user cannot be judged from here.
+            // Treat an unreadable directory as empty, which causes no warning: it probably belongs to another user.
             return true;
         }
     }
 
-    private void programs() {
+    private void checkPrograms() {
         String binDir = text("postgresql.bin_dir").orElse("");
-        Optional<Path> folder =
+        Optional<Path> directory =
                 Optional.of(binDir).filter(text -> !text.isEmpty()).flatMap(HostCheck::path);
         if (!document.values().containsKey("postgresql")) {
             return;
         }
-        if (folder.isPresent() && !Files.isDirectory(folder.get())) {
-            add(ERROR, "postgresql.bin_dir", binDir, "does not exist", "name the folder of PostgreSQL's programs");
+        if (directory.isPresent() && !Files.isDirectory(directory.get())) {
+            add(
+                    ERROR,
+                    "postgresql.bin_dir",
+                    binDir,
+                    "does not exist",
+                    "specify the directory of the PostgreSQL executables");
             return;
         }
         Map<String, String> names = new HashMap<>();
@@ -188,7 +190,7 @@ public final class HostCheck {
                 text("postgresql.bin_name." + program)
                         .filter(name -> path(name).isPresent())
                         .orElse(program)));
-        Programs programs = new Programs(folder, names);
+        Programs programs = new Programs(directory, names);
         for (String program : PROGRAMS) {
             try {
                 programs.find(program);
@@ -199,27 +201,27 @@ public final class HostCheck {
                         binDir,
                         "does not contain '" + names.get(program) + "' in '" + (binDir.isEmpty() ? "$PATH" : binDir)
                                 + "'",
-                        "install it, or name another folder");
+                        "install the program, or specify another directory");
             }
         }
-        text("postgresql.data_dir").ifPresent(text -> path(text).ifPresent(dir -> fits(programs, text, dir)));
+        text("postgresql.data_dir")
+                .ifPresent(text -> path(text).ifPresent(dir -> checkMajorVersion(programs, text, dir)));
     }
 
-    /** A server opens data of its own major version only. */
-    private void fits(Programs programs, String text, Path dataDir) {
+    private void checkMajorVersion(Programs programs, String text, Path dataDir) {
         if (!Files.exists(dataDir.resolve("PG_VERSION"))) {
             return;
         }
         Optional<String> why;
         try {
             Path server = programs.find("postgres");
-            Optional<String> unsafe = Ownership.ofThisProcess().objection(server);
+            Optional<String> unsafe = Ownership.ofThisProcess().findProblem(server);
             if (unsafe.isPresent()) {
-                // The version is asked of the program, and root may be the one who runs this check.
-                add(IGNORABLE, "postgresql.bin_dir", server, "was not tried", unsafe.get());
+                // Do not execute a program that another user could have modified: this check may run as root.
+                add(IGNORABLE, "postgresql.bin_dir", server, "was not executed to check its version", unsafe.get());
                 return;
             }
-            why = programs.misfit(dataDir);
+            why = programs.versionMismatch(dataDir);
         } catch (PostgresException | IOException e) {
             why = Optional.of(String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
@@ -231,24 +233,24 @@ public final class HostCheck {
                 "postgresql.data_dir",
                 text,
                 "didn't pass validation: " + reason,
-                "name the folder of the programs that fit in postgresql.bin_dir, or upgrade the data"));
+                "set postgresql.bin_dir to the matching PostgreSQL version, or upgrade the data directory"));
     }
 
-    private void logDir() {
+    private void checkLogDir() {
         text("log.dir")
                 .filter(dir -> path(dir).filter(Files::isDirectory).isEmpty())
-                .ifPresent(dir -> add(IGNORABLE, "log.dir", dir, "does not exist", "make the folder"));
+                .ifPresent(dir -> add(IGNORABLE, "log.dir", dir, "does not exist", "create the directory"));
     }
 
-    private void store() {
-        STORE_PORTS.forEach((section, port) -> {
+    private void checkDcs() {
+        DCS_PORTS.forEach((section, port) -> {
             for (String key : List.of("hosts", "host", "url", "proxy")) {
-                document.at(List.of(section, key)).ifPresent(value -> servers(section + "." + key, value, port));
+                document.at(List.of(section, key)).ifPresent(value -> checkReachable(section + "." + key, value, port));
             }
         });
     }
 
-    private void servers(String path, Object value, int usual) {
+    private void checkReachable(String path, Object value, int defaultPort) {
         List<?> all = value instanceof List<?> list
                 ? list
                 : Arrays.asList(String.valueOf(value).split(","));
@@ -258,11 +260,11 @@ public final class HostCheck {
                 continue;
             }
             String host = server.group(1);
-            int port = port(server.group(2), usual);
+            int port = port(server.group(2), defaultPort);
             try (Socket socket = new Socket()) {
                 socket.connect(
                         new InetSocketAddress(InetAddress.getByName(host.replaceAll("[\\[\\]]", "")), port),
-                        PATIENCE_MILLIS);
+                        CONNECT_TIMEOUT_MILLIS);
             } catch (IOException | IllegalArgumentException e) {
                 problems.add(new Problem(
                         IGNORABLE,
@@ -273,10 +275,9 @@ public final class HostCheck {
         }
     }
 
-    /** -1, which nothing can listen at, for what is no port. */
-    private static int port(@Nullable String text, int usual) {
+    private static int port(@Nullable String text, int defaultPort) {
         try {
-            return text == null ? usual : Integer.parseInt(text);
+            return text == null ? defaultPort : Integer.parseInt(text);
         } catch (NumberFormatException tooLong) {
             return -1;
         }

@@ -17,16 +17,20 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Tags;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.PostgresKeys;
+import org.pgregent.launcher.config.schema.Problem;
+import org.pgregent.launcher.config.schema.Schema;
+import org.pgregent.launcher.config.schema.SchemaCheck;
+import org.pgregent.launcher.config.schema.Section;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.config.PgConfig;
 
-/**
- * This node's own configuration, read once and whole. Unknown keys are ignored, with a hint.
- *
- * @param bootstrap {@code bootstrap.dcs}; empty without a {@code bootstrap} section, and then this node never makes a cluster
- * @param document what all this was read from
- */
+/** The validated local configuration. If {@code bootstrap} is empty, this node never bootstraps a cluster. */
 public record LauncherConfig(
         String scope,
         String namespace,
@@ -35,37 +39,32 @@ public record LauncherConfig(
         PgConfig postgres,
         Tags tags,
         Optional<Map<String, Object>> bootstrap,
-        Store store,
-        OwnSection own,
+        DcsSection dcs,
+        RegentSection regent,
         LogConfig log,
         Document document) {
 
-    /** Patroni takes the first section by the alphabet. So these are refused, not passed over, if no jar answers for them. */
-    public static final List<String> FOREIGN_STORES = List.of("exhibitor", "kubernetes", "raft");
+    /** Patroni's other DCS types. If the configuration selects one that has no provider, startup fails. */
+    public static final List<String> OTHER_PATRONI_DCS_SECTIONS = List.of("exhibitor", "kubernetes", "raft");
 
-    /** Of the keys that the cluster's configuration has too, those that {@link PostgresSection} reads. */
+    /** The keys that {@link PostgresSection} reads and that the dynamic configuration may also set. */
     private static final Set<String> IN_PG_CONFIG =
             Set.of("parameters", "pg_hba", "pg_ident", "recovery_conf", "custom_conf");
 
-    private static final List<String> OVER_THE_CLUSTERS =
+    private static final List<String> LOCAL_OVERRIDES =
             PostgresKeys.names(PostgresKeys.shared(), key -> !IN_PG_CONFIG.contains(key.name()));
 
     private static final String RESERVED_NAME = StandbyNames.PLACEHOLDER;
 
-    /** The section of the store that is used, and the module that reads it. */
-    public record Store(String section, Map<String, Object> settings, DcsProvider provider) {
+    public record DcsSection(String section, Map<String, Object> settings, DcsProvider provider) {
 
-        /** It may hold passwords. */
+        /** Omits the settings, which may include passwords. */
         @Override
         public String toString() {
             return section;
         }
     }
 
-    /**
-     * @param source a YAML file or a folder of them
-     * @throws ConfigException with all that is wrong
-     */
     public static LauncherConfig read(Path source, Map<String, String> environment, ProviderCatalog catalog)
             throws ConfigException {
         return parse(ConfigSource.read(Optional.of(source), environment), catalog);
@@ -74,9 +73,9 @@ public record LauncherConfig(
     public static LauncherConfig parse(Document document, ProviderCatalog catalog) throws ConfigException {
         List<String> problems = new ArrayList<>();
         Section top = new Section("", document.values(), problems);
-        String scope = top.required("scope", "name the cluster, such as main");
+        String scope = top.required("scope", "specify the cluster name, such as main");
         if (scope.indexOf('/') >= 0) {
-            top.problem("scope", "has a slash", "leave it out, for the scope is one part of a path");
+            top.problem("scope", "contains a slash", "remove it, because the scope is one segment of a DCS path");
         }
         Section postgresql = top.section("postgresql");
         NodeName name = name(top, postgresql);
@@ -85,25 +84,25 @@ public record LauncherConfig(
         Optional<Path> dataDir = postgresSection.dataDir();
         Section bootstrap = top.section("bootstrap");
         Path data = dataDir.orElse(Path.of("/data_dir/unknown"));
-        OwnSection own = OwnSection.read(top.section("regent"), data);
+        RegentSection own = RegentSection.read(top.section("regent"), data);
         Optional<PgConfig> postgres =
                 postgresSection.read(scope.isEmpty() ? "-" : scope, name, data, own.stateDir(), bootstrap);
-        Optional<Store> store = store(top, catalog, problems);
+        Optional<DcsSection> store = dcs(top, catalog, problems);
         store.ifPresent(found -> checkTtl(own.minimumTtl(), found, problems));
         Tags tags = new Tags(top.section("tags").values());
         LogConfig log = LogConfig.read(top.section("log"));
         for (Problem problem : check(document, catalog)) {
-            // What was read more closely above has said it better.
-            boolean said = problems.stream().anyMatch(line -> line.startsWith(problem.path() + " "));
-            if (problem.severity() == Problem.Severity.ERROR && !said) {
+            // Skip a schema error if the parsing above already reported a more specific one for the same key.
+            boolean reported = problems.stream().anyMatch(line -> line.startsWith(problem.path() + " "));
+            if (problem.severity() == Problem.Severity.ERROR && !reported) {
                 problems.add(problem.line());
             }
         }
         if (!top.has("postgresql")) {
-            // All that is missing in it goes without saying.
+            // Report the missing section once, instead of each required key in it.
             problems.removeIf(problem -> problem.startsWith("postgresql"));
-            problems.add("postgresql is not defined: describe this node's PostgreSQL in that section, or set"
-                    + " regent.witness to true for a node that has none and only keeps the quorum");
+            problems.add("postgresql is not defined: configure this node's PostgreSQL in that section, or set"
+                    + " regent.witness to true for a node that runs only an embedded DCS server");
         }
         problems.replaceAll(line -> withVariable(line, document));
         if (!problems.isEmpty()) {
@@ -123,11 +122,12 @@ public record LauncherConfig(
                 document);
     }
 
-    public Optional<String> alsoStartedByDebian() {
-        return folder("data_dir").flatMap(data -> DebianCluster.alsoStarts(data, folder("config_dir")));
+    public Optional<String> debianAutostartWarning() {
+        return postgresPath("data_dir")
+                .flatMap(data -> DebianCluster.autostartWarning(data, postgresPath("config_dir")));
     }
 
-    private Optional<Path> folder(String key) {
+    private Optional<Path> postgresPath(String key) {
         return document.at(List.of("postgresql", key)).map(String::valueOf).map(Path::of);
     }
 
@@ -135,7 +135,7 @@ public record LauncherConfig(
         return WatchdogSection.read(document);
     }
 
-    /** Hints: nothing is wrong, but a person should know. */
+    /** Returns warnings that do not prevent startup, such as unknown keys. */
     public List<String> hints(ProviderCatalog catalog) {
         return hints(document, catalog).map(Problem::line).toList();
     }
@@ -145,19 +145,19 @@ public record LauncherConfig(
     }
 
     public static List<Problem> check(Document document, ProviderCatalog catalog) {
-        Set<String> ofTheirOwn = catalog.sections().stream()
+        Set<String> pluginSections = catalog.sections().stream()
                 .filter(section -> Schema.local().keys().stream()
                         .noneMatch(key -> key.path().startsWith(section + ".")))
                 .collect(Collectors.toSet());
-        return SchemaCheck.of(document, ofTheirOwn);
+        return SchemaCheck.of(document, pluginSections);
     }
 
-    /** A person looks for the wrong value in the file first. */
+    /** If an environment variable set the invalid value, appends that variable's name to the error message. */
     private static String withVariable(String line, Document document) {
         String path = line.substring(0, Math.max(0, line.indexOf(' ')));
         return document.origin(path)
-                .filter(origin -> origin.startsWith(Variables.PREFIX))
-                .map(variable -> line + " (it comes from the variable " + variable + ")")
+                .filter(origin -> origin.startsWith(EnvironmentVariables.PREFIX))
+                .map(variable -> line + " (set by the environment variable " + variable + ")")
                 .orElse(line);
     }
 
@@ -165,24 +165,24 @@ public record LauncherConfig(
         Section holder = top.has("name") || !postgresql.has("name") ? top : postgresql;
         String name = holder.required("name", "give this node a name that no other member of the cluster has");
         if (name.equals(RESERVED_NAME)) {
-            holder.problem("name", "is reserved", "choose another one");
+            holder.problem("name", "is reserved", "choose another name");
         }
         if (name.indexOf('/') >= 0) {
-            holder.problem("name", "has a slash", "leave it out, for the name is one part of a path");
+            holder.problem("name", "contains a slash", "remove it, because the name is one segment of a DCS path");
         }
         return new NodeName(name.isEmpty() || name.indexOf('/') >= 0 ? "-" : name);
     }
 
-    public static Optional<Store> store(Section top, ProviderCatalog catalog, List<String> problems) {
-        for (String section : Stream.concat(catalog.sections().stream(), FOREIGN_STORES.stream())
+    public static Optional<DcsSection> dcs(Section top, ProviderCatalog catalog, List<String> problems) {
+        for (String section : Stream.concat(catalog.sections().stream(), OTHER_PATRONI_DCS_SECTIONS.stream())
                 .distinct()
                 .sorted()
                 .toList()) {
             if (top.values().get(section) instanceof Map<?, ?> map && !map.isEmpty()) {
                 if (catalog.forSection(section).isEmpty()) {
-                    // Another one in its place would be a second store beside the one the other nodes agree in.
-                    problems.add(section + " is a store this program cannot use: move the cluster to one of "
-                            + String.join(", ", catalog.sections()) + " first, and leave out the section");
+                    // Falling back to another section would put this node in a different DCS than the other nodes.
+                    problems.add(section + " is not a supported DCS: migrate the cluster to one of "
+                            + String.join(", ", catalog.sections()) + " first, and remove this section");
                     return Optional.empty();
                 }
                 Map<String, Object> settings = new LinkedHashMap<>();
@@ -191,31 +191,31 @@ public record LauncherConfig(
                         settings.put(String.valueOf(key), value);
                     }
                 });
-                return Optional.of(new Store(
+                return Optional.of(new DcsSection(
                         section,
                         Collections.unmodifiableMap(settings),
                         catalog.forSection(section).orElseThrow()));
             }
         }
-        problems.add("no section of a consensus store is there: add one of " + String.join(", ", catalog.sections()));
+        problems.add("no DCS is configured: add one of the sections " + String.join(", ", catalog.sections()));
         return Optional.empty();
     }
 
-    private static void checkTtl(Duration minimum, Store store, List<String> problems) {
-        Duration least = store.provider().shortestTtl();
+    private static void checkTtl(Duration minimum, DcsSection dcs, List<String> problems) {
+        Duration least = dcs.provider().shortestTtl();
         if (minimum.compareTo(least) < 0) {
-            problems.add("regent.minimum_ttl '" + minimum.toSeconds() + "' is below what " + store.section()
-                    + " can keep reliably: set at least " + least.toSeconds());
+            problems.add("regent.minimum_ttl '" + minimum.toSeconds() + "' is below the shortest ttl that "
+                    + dcs.section() + " supports reliably: set at least " + least.toSeconds());
         }
     }
 
-    /** Own values that win over those of the cluster's section {@code postgresql}, of keys that are not in {@link PgConfig}. */
+    /** Returns the local values of the cluster-wide {@code postgresql} keys, except those in IN_PG_CONFIG. */
     public Map<String, Object> postgresql() {
         Map<String, Object> own = new LinkedHashMap<>();
-        for (String key : OVER_THE_CLUSTERS) {
+        for (String key : LOCAL_OVERRIDES) {
             document.at(List.of("postgresql", key)).ifPresent(value -> own.put(key, value));
         }
-        // Unknown sections belong to ways to clone, and the cluster's configuration may say which of them are used.
+        // Also include unknown subsections: they define custom methods for create_replica_methods.
         document.at(List.of("postgresql"))
                 .filter(Map.class::isInstance)
                 .map(section -> Document.strings((Map<?, ?>) section))
@@ -228,23 +228,20 @@ public record LauncherConfig(
         return own;
     }
 
-    /** The same but for what is known of its PostgreSQL. */
     LauncherConfig with(PgConfig changed) {
-        return new LauncherConfig(scope, namespace, name, rest, changed, tags, bootstrap, store, own, log, document);
+        return new LauncherConfig(scope, namespace, name, rest, changed, tags, bootstrap, dcs, regent, log, document);
     }
 
-    /** Where the cluster's keys are in the store. */
+    /** Returns the path prefix of the cluster's keys in the DCS. */
     public String basePath() {
         return ("/" + namespace + "/" + scope).replaceAll("/+", "/");
     }
 
-    /** Published as {@code conn_url}. */
     public String connUrl() {
-        PgConfig.HostPort at = postgres.network().connect();
-        return "postgres://" + new Address(at.host(), at.port()) + databasePath();
+        return "postgres://" + postgres.network().connect() + databasePath();
     }
 
-    /** Published as {@code proxy_url}; the address is as written, for only its clients must understand it. */
+    /** Returns the {@code proxy_url} that this node publishes. The address is not parsed, because only clients use it. */
     public Optional<String> proxyUrl() {
         return document.at(List.of("postgresql", "proxy_address"))
                 .map(String::valueOf)
@@ -252,7 +249,6 @@ public record LauncherConfig(
                 .map(address -> "postgres://" + address.trim() + databasePath());
     }
 
-    /** A database may be called {@code my db}, and a URL has no blanks. */
     private String databasePath() {
         return "/"
                 + URLEncoder.encode(postgres.database(), StandardCharsets.UTF_8).replace("+", "%20");

@@ -7,16 +7,16 @@ import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads the format of a log line: Python's {@code %(name)s}, or the fields of JSON. */
+/** Parses {@code log.format}: a Python {@code %(name)s} format string, or the list of fields for JSON output. */
 public final class LogFormat {
 
-    private static final Pattern PLACE =
+    private static final Pattern PLACEHOLDER =
             Pattern.compile("%(?:%|\\((\\w+)\\)([-0+ #]*)(\\d{0,3})(?:\\.(\\d{1,2}))?(\\w))");
 
-    /** A piece of a line: text as it stands, or a field with its way of being printed. */
+    /** A segment of a log line: literal text if {@code field} is empty, otherwise a field with its format specifier in {@code text}. */
     public record Part(String text, String field) {}
 
-    /** Python's names for the parts of a record. */
+    /** The attribute names of Python's LogRecord. */
     private static final List<String> FIELDS = List.of(
             "asctime",
             "created",
@@ -38,12 +38,11 @@ public final class LogFormat {
 
     private LogFormat() {}
 
-    /** @throws IllegalArgumentException with the reason why this is no format of that type */
     static void check(boolean json, Object format) {
         if (json) {
-            shown(format);
+            jsonFieldNames(format);
         } else if (format instanceof List || format instanceof Map) {
-            throw new IllegalArgumentException("a list of fields is for the type json");
+            throw new IllegalArgumentException("a list of fields requires log.type json");
         } else {
             parts(String.valueOf(format));
         }
@@ -51,7 +50,7 @@ public final class LogFormat {
 
     public static List<Part> parts(String format) {
         List<Part> parts = new ArrayList<>();
-        Matcher place = PLACE.matcher(format);
+        Matcher place = PLACEHOLDER.matcher(format);
         int end = 0;
         while (place.find()) {
             literal(format.substring(end, place.start()), parts);
@@ -59,7 +58,7 @@ public final class LogFormat {
             if (place.group(1) == null) {
                 parts.add(new Part("%", ""));
             } else {
-                parts.add(new Part(conversion(place), known(place.group(1))));
+                parts.add(new Part(conversion(place), requireKnownField(place.group(1))));
             }
         }
         literal(format.substring(end), parts);
@@ -74,7 +73,7 @@ public final class LogFormat {
         parts.add(new Part(text, ""));
     }
 
-    /** The same in Java's notation, which has most of C's. */
+    /** Translates a Python (C-style) format specifier to the syntax of {@link String#format}. */
     private static String conversion(Matcher place) {
         String kind =
                 switch (place.group(5)) {
@@ -82,8 +81,8 @@ public final class LogFormat {
                     case "d", "i", "u" -> "d";
                     case "f", "F" -> "f";
                     default ->
-                        throw new IllegalArgumentException("%(" + place.group(1) + ")" + place.group(5)
-                                + " has another letter at its end than s, d or f");
+                        throw new IllegalArgumentException(
+                                "%(" + place.group(1) + ")" + place.group(5) + " must end in the conversion s, d or f");
                 };
         String width = place.group(3);
         StringBuilder flags = new StringBuilder();
@@ -91,7 +90,7 @@ public final class LogFormat {
             boolean given = place.group(2).indexOf(flag) >= 0;
             boolean fits = flag == '-'
                     || !kind.equals("s") && (flag != '0' || place.group(2).indexOf('-') < 0);
-            // Java refuses what C ignores.
+            // Omit flags that Java rejects and C's printf ignores, such as '0' without a width or with '-'.
             if (given && fits && !(width.isEmpty() && (flag == '-' || flag == '0'))) {
                 flags.append(flag);
             }
@@ -100,19 +99,20 @@ public final class LogFormat {
         return "%" + flags + width + precision + kind;
     }
 
-    /** Field to the name it is shown under. */
-    public static Map<String, String> shown(Object format) {
+    /** Returns a map from each field in the format to its name in the JSON output. */
+    public static Map<String, String> jsonFieldNames(Object format) {
         Map<String, String> shown = new LinkedHashMap<>();
         if (format instanceof List<?> list) {
             for (Object item : list) {
                 if (item instanceof Map<?, ?> renamed) {
-                    renamed.forEach((field, name) -> shown.put(known(String.valueOf(field)), String.valueOf(name)));
+                    renamed.forEach(
+                            (field, name) -> shown.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
                 } else {
-                    shown.put(known(String.valueOf(item)), String.valueOf(item));
+                    shown.put(requireKnownField(String.valueOf(item)), String.valueOf(item));
                 }
             }
         } else if (format instanceof Map<?, ?> renamed) {
-            renamed.forEach((field, name) -> shown.put(known(String.valueOf(field)), String.valueOf(name)));
+            renamed.forEach((field, name) -> shown.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
         } else {
             parts(String.valueOf(format)).stream()
                     .map(Part::field)
@@ -120,15 +120,15 @@ public final class LogFormat {
                     .forEach(field -> shown.put(field, field));
         }
         if (shown.isEmpty()) {
-            throw new IllegalArgumentException("it names no field, such as message");
+            throw new IllegalArgumentException("the format must contain at least one field, such as message");
         }
         return shown;
     }
 
-    private static String known(String field) {
+    private static String requireKnownField(String field) {
         if (!FIELDS.contains(field)) {
             throw new IllegalArgumentException(
-                    field + " is not a field of a record; there are " + String.join(", ", FIELDS));
+                    field + " is not a log record field; valid fields are " + String.join(", ", FIELDS));
         }
         return field;
     }

@@ -14,19 +14,20 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ProgramOptions;
 import org.pgregent.core.model.ProgramOptions.Program;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.launcher.config.schema.Schema;
+import org.pgregent.launcher.config.schema.Section;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.config.PgConfig.Network;
 
-/** Reads the section {@code postgresql} into what the PostgreSQL module wants. */
 final class PostgresSection {
 
-    /** A user's other keys are connection options of libpq. */
-    private static final Set<String> LOGIN = Set.of("username", "password");
+    /** The credential keys of a user in {@code authentication}. Its other keys are libpq connection parameters. */
+    private static final Set<String> CREDENTIAL_KEYS = Set.of("username", "password");
 
-    /** What of its section is not handed on to the command. */
-    private static final Set<String> OF_A_CUSTOM_BOOTSTRAP =
+    /** The keys of a custom bootstrap method that are not passed to its command as options. */
+    private static final Set<String> RESERVED_BOOTSTRAP_KEYS =
             Set.of("command", "no_params", "keep_existing_recovery_conf", "recovery_conf");
 
     private final Section section;
@@ -39,35 +40,35 @@ final class PostgresSection {
 
     Optional<Path> dataDir() {
         if (!section.has("data_dir")) {
-            section.required(
-                    "data_dir", "name the folder of this node's PostgreSQL data, such as /var/lib/postgresql/15/ha");
+            section.required("data_dir", "specify the PostgreSQL data directory, such as /var/lib/postgresql/15/ha");
         }
         Optional<Path> dataDir = section.path("data_dir");
         if (dataDir.isPresent() && dataDir.get().getFileName() == null) {
-            section.problem("data_dir", "is the root folder", "name a folder of its own");
+            section.problem("data_dir", "is the root directory", "specify a dedicated directory");
             return Optional.empty();
         }
         return dataDir;
     }
 
-    /** Empty, or of no use, if something is wrong; the problems tell what. */
+    /** Parses the section and adds any errors to {@code problems}. After an error, the result is empty or must not be used. */
     Optional<PgConfig> read(String scope, NodeName name, Path dataDir, Path stateDir, Section bootstrap) {
-        // A wrong one is noted already; the rest is read all the same, for its own problems.
-        Network network = network().orElse(new Network(List.of("localhost"), 5432, new HostPort("localhost", 5432)));
+        // An invalid listen address has already been recorded. Continue with a placeholder to find further errors.
+        Network network =
+                network().orElse(new Network(List.of("localhost"), 5432, new PgConfig.HostPort("localhost", 5432)));
         Section login = section.section("authentication");
         Credentials superuser = credentials(login.section("superuser"), "postgres");
         Credentials replication = credentials(login.section("replication"), "replicator");
         Credentials rewind = login.has("rewind") ? credentials(login.section("rewind"), "rewind") : superuser;
         Map<String, String> parameters = new TreeMap<>();
         section.texts("parameters").forEach((key, value) -> parameters.put(key.toLowerCase(Locale.ROOT), value));
-        // Used with the cluster's settings, which they go over; what is wrong here is said now.
+        // Only validate the pg_basebackup and pg_rewind options here; they are read again when they are needed.
         options(Program.BASEBACKUP, section);
         options(Program.REWIND, section);
         Map<String, String> programs = section.texts("bin_name");
-        // The schema says so, too: this program is not run here.
+        // The agent never runs pg_isready, and the schema marks this key as having no effect.
         programs.remove("pg_isready");
         try {
-            PgConfig.Folders folders = new PgConfig.Folders(
+            PgConfig.Directories folders = new PgConfig.Directories(
                     dataDir,
                     section.path("config_dir").orElse(dataDir),
                     stateDir,
@@ -100,11 +101,11 @@ final class PostgresSection {
 
     private List<String> options(Program program, Section holder) {
         ProgramOptions options = ProgramOptions.of(program, holder.values());
-        options.refused().forEach(why -> problems.add(why + ": leave it out"));
+        options.refused().forEach(why -> problems.add(why + ": remove the option"));
         return options.accepted();
     }
 
-    /** The section that {@code method} names, if it has a command; else initdb does it. */
+    /** Returns the custom method that {@code bootstrap.method} names, or empty (use initdb) if it defines no command. */
     private static Optional<PgConfig.CustomBootstrap> custom(Section bootstrap) {
         String name = bootstrap.textOrDefault("method");
         if (name.equals("initdb")) {
@@ -113,7 +114,7 @@ final class PostgresSection {
         Section method = bootstrap.section(name);
         return method.text("command").map(command -> {
             Map<String, Object> options = new LinkedHashMap<>(method.values());
-            options.keySet().removeAll(OF_A_CUSTOM_BOOTSTRAP);
+            options.keySet().removeAll(RESERVED_BOOTSTRAP_KEYS);
             return new PgConfig.CustomBootstrap(
                     name,
                     command,
@@ -125,14 +126,16 @@ final class PostgresSection {
     }
 
     private Optional<Network> network() {
-        String listen = section.required("listen", "give PostgreSQL's address and port, such as 10.0.0.1:5432");
+        String listen = section.required(
+                "listen", "specify the address and port that PostgreSQL listens on, such as 10.0.0.1:5432");
         if (listen.isEmpty()) {
             return Optional.empty();
         }
         int lastComma = listen.lastIndexOf(',');
-        Optional<Address> last = Address.parse(listen.substring(lastComma + 1), 5432);
+        Optional<HostPort> last = HostPort.parseLenient(listen.substring(lastComma + 1), 5432);
         if (last.isEmpty() || last.get().host().isEmpty()) {
-            section.problem("listen", "is not address[,address...]:port", "write such as 127.0.0.1,10.0.0.1:5432");
+            section.problem(
+                    "listen", "is not address[,address...]:port", "use a value such as 127.0.0.1,10.0.0.1:5432");
             return Optional.empty();
         }
         List<String> hosts = new java.util.ArrayList<>();
@@ -143,28 +146,35 @@ final class PostgresSection {
         }
         hosts.add(last.get().host());
         if (hosts.contains("*") && hosts.size() > 1) {
-            section.problem("listen", "has '*' beside others", "write * alone, for it means all addresses");
+            section.problem(
+                    "listen", "combines '*' with other addresses", "use * alone, because it means all addresses");
         }
         Network alone = new Network(
-                hosts, last.get().port(), new HostPort("localhost", last.get().port()));
-        Optional<Address> connect = section.text("connect_address").flatMap(text -> {
-            Optional<Address> address = Address.parse(text, 5432);
-            if (address.isEmpty() || address.get().isAny()) {
-                section.problem("connect_address", "is not an address others can connect to", "write host:port");
+                hosts,
+                last.get().port(),
+                new PgConfig.HostPort("localhost", last.get().port()));
+        Optional<HostPort> connect = section.text("connect_address").flatMap(text -> {
+            Optional<HostPort> address = HostPort.parseLenient(text, 5432);
+            if (address.isEmpty() || address.get().isWildcard()) {
+                section.problem(
+                        "connect_address", "is not an address that other nodes can connect to", "use host:port");
                 return Optional.empty();
             }
             return address;
         });
-        HostPort reached = connect.map(a -> new HostPort(a.host(), a.port())).orElse(alone.local());
+        PgConfig.HostPort reached =
+                connect.map(a -> new PgConfig.HostPort(a.host(), a.port())).orElse(alone.local());
         return Optional.of(new Network(
                 hosts, alone.port(), reached, section.flag("use_unix_socket"), section.flag("use_unix_socket_repl")));
     }
 
     private Credentials credentials(Section user, String example) {
-        String name = user.required("username", "name the user, such as " + example);
+        String name = user.required("username", "specify the user name, such as " + example);
         Map<String, String> options = new LinkedHashMap<>();
         user.values().forEach((key, value) -> {
-            if (value != null && !LOGIN.contains(key) && Schema.local().describes(user.at(key))) {
+            if (value != null
+                    && !CREDENTIAL_KEYS.contains(key)
+                    && Schema.local().describes(user.at(key))) {
                 options.put(key, Conversions.text(value));
             }
         });
@@ -172,7 +182,7 @@ final class PostgresSection {
         return new Credentials(name.isEmpty() ? example : name, user.text("password"), options);
     }
 
-    /** {@code ~/pgpass}, as Patroni has it; a user without a home of its own gets it beside the agent's state. */
+    /** Returns the pgpass path: by default {@code ~/pgpass}, or in the state directory if home is not writable. */
     private Path pgpass(Path stateDir) {
         Path home = Path.of(System.getProperty("user.home", "/"));
         return section.path("pgpass")

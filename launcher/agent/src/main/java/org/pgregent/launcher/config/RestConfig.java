@@ -6,74 +6,58 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.launcher.config.schema.SchemaCheck;
+import org.pgregent.launcher.config.schema.Section;
 import org.pgregent.launcher.security.Ciphers;
 
-/**
- * Where the REST interface listens, who may ask for what, and how this node asks the others.
- *
- * @param connect under which address others find it
- * @param tls empty for plain HTTP
- * @param outgoing what this node shows to other members
- * @param threads of the server
- * @param outgoingLogin {@code user:password} that this node sends with {@code POST /failsafe}
- */
+/** The REST API settings. The {@code outgoing} ones apply to this node's requests to other members. */
 public record RestConfig(
-        Address listen,
-        Address connect,
-        Rights rights,
+        HostPort listen,
+        HostPort connect,
+        AccessRules accessRules,
         Optional<Tls> tls,
         Headers headers,
         TlsFiles outgoing,
         int threads,
         int backlog,
-        Optional<String> outgoingLogin) {
+        Optional<String> outgoingCredentials) {
 
     /**
-     * Who may make requests that change something.
-     *
-     * @param credentials {@code user:password}
-     * @param allowUnauthenticated with nothing of all this configured, they are answered for everybody and not only for this host
-     *     and the cluster's members; our own setting
-     * @param allowlist hosts, addresses and networks; empty for all
-     * @param allowMembers the members' addresses count as listed
+     * The access rules for state-changing requests. {@code credentials} is {@code user:password}. An empty allowlist
+     * admits all addresses; {@code allowMembers} adds the members to the list.
      */
-    public record Rights(
+    public record AccessRules(
             Optional<String> credentials, boolean allowUnauthenticated, List<String> allowlist, boolean allowMembers) {
 
-        public Rights {
+        public AccessRules {
             allowlist = List.copyOf(allowlist);
         }
 
-        /** Without the password. */
+        /** Omits the credentials. */
         @Override
         public String toString() {
-            return "Rights[allowlist=" + allowlist + ", allowMembers=" + allowMembers + "]";
+            return "AccessRules[allowlist=" + allowlist + ", allowMembers=" + allowMembers + "]";
         }
     }
 
-    /** Who has to show a certificate. */
+    /** The values of {@code restapi.verify_client}, which determines the requests that need a client certificate. */
     public enum ClientCertificates {
         NONE,
-        /** Requests that change something. */
+        /** Only unsafe (state-changing) requests need a client certificate. */
         OPTIONAL,
-        /** Everybody. */
         REQUIRED
     }
 
-    /** @param suites names of the JDK, in order; empty for its own choice */
+    /** The REST API's TLS settings. {@code suites} lists JDK cipher suites by preference; empty means default. */
     public record Tls(TlsFiles files, List<String> suites, ClientCertificates clients) {
         public Tls {
             suites = List.copyOf(suites);
         }
     }
 
-    /**
-     * What answers carry.
-     *
-     * @param secure added over TLS
-     * @param tokens how much the header {@code Server} tells
-     */
+    /** The extra HTTP response headers. Those in {@code secure} are added only over TLS. */
     public record Headers(Map<String, String> plain, Map<String, String> secure, ServerTokens tokens) {
         public Headers {
             plain = Map.copyOf(plain);
@@ -81,42 +65,45 @@ public record RestConfig(
         }
     }
 
-    /** How much the header {@code Server} tells. */
+    /** The level of detail in the {@code Server} response header. */
     public enum ServerTokens {
         MINIMAL,
         PRODUCTONLY,
         ORIGINAL
     }
 
-    /** @param ctl how members are called */
+    /** Parses the {@code restapi} section. The {@code ctl} section supplies the settings for requests to other members. */
     static RestConfig read(Section section, Section ctl) {
-        Address listen = address(
+        HostPort listen = address(
                         section,
                         section.required(
-                                "listen", "give the address and port of the REST interface, such as 10.0.0.1:8008"))
-                .orElse(new Address("127.0.0.1", 8008));
+                                "listen", "specify the address and port of the REST API, such as 10.0.0.1:8008"))
+                .orElse(new HostPort("127.0.0.1", 8008));
         Optional<String> named = section.text("connect_address");
-        Address connect = named.flatMap(text -> {
-                    Optional<Address> address = Address.parse(text, -1);
-                    if (address.isEmpty() || address.get().isAny()) {
+        HostPort connect = named.flatMap(text -> {
+                    Optional<HostPort> address = HostPort.parseLenient(text, -1);
+                    if (address.isEmpty() || address.get().isWildcard()) {
                         section.problem(
-                                "connect_address", "is not an address others can connect to", "write host:port");
+                                "connect_address",
+                                "is not an address that other nodes can connect to",
+                                "use host:port");
                     }
                     return address;
                 })
                 .orElse(listen);
-        if (named.isEmpty() && section.has("listen") && listen.isAny()) {
+        if (named.isEmpty() && section.has("listen") && listen.isWildcard()) {
             section.problem(
                     "listen",
-                    "names no host, and connect_address is missing",
-                    "set " + section.at("connect_address") + " to the host:port other members reach this node at");
+                    "is a wildcard address, and connect_address is missing",
+                    "set " + section.at("connect_address")
+                            + " to the host:port at which other members reach this node");
         }
         Optional<String> login = credentials(section.section("authentication"));
         Section ctlLogin = ctl.section("authentication");
         return new RestConfig(
                 listen,
                 connect,
-                new Rights(
+                new AccessRules(
                         login,
                         section.flag("allow_unauthenticated"),
                         section.lines("allowlist"),
@@ -127,8 +114,8 @@ public record RestConfig(
                         section.texts("https_extra_headers"),
                         choice(ServerTokens.class, section, "server_tokens")),
                 files(ctl, Optional.empty()),
-                (int) section.wholeOrDefault("thread_pool_size"),
-                (int) section.wholeOrDefault("request_queue_size"),
+                (int) section.integerOrDefault("thread_pool_size"),
+                (int) section.integerOrDefault("request_queue_size"),
                 ctlLogin.text("username")
                         .flatMap(user -> ctlLogin.text("password").map(password -> user + ":" + password))
                         .or(() -> login));
@@ -139,68 +126,68 @@ public record RestConfig(
         Optional<String> password = login.text("password");
         if (user.isPresent() != password.isPresent()) {
             login.problem(
-                    user.isPresent() ? "password" : "username", "is missing beside the other", "give both or none");
+                    user.isPresent() ? "password" : "username",
+                    "is missing",
+                    "set both username and password, or neither");
         }
         return user.flatMap(u -> password.map(p -> u + ":" + p));
     }
 
     private static Optional<Tls> tls(Section section) {
         ClientCertificates clients = choice(ClientCertificates.class, section, "verify_client");
-        Optional<Path> authorities = section.path("cafile");
-        List<String> suites = section.text("ciphers").map(Ciphers::chosen).orElse(List.of());
+        Optional<Path> caFile = section.path("cafile");
+        List<String> suites = section.text("ciphers").map(Ciphers::select).orElse(List.of());
         if (section.text("ciphers").isPresent() && suites.isEmpty()) {
             section.problem(
-                    "ciphers", "matches no cipher that this Java has", "write it as OpenSSL has it, such as HIGH");
+                    "ciphers", "matches no cipher suite of this JVM", "use OpenSSL's cipher list format, such as HIGH");
         }
         boolean none = section.text("certfile").isEmpty();
-        if (clients != ClientCertificates.NONE && (none || authorities.isEmpty())) {
-            // Going on without would let in whom this is to keep out.
+        if (clients != ClientCertificates.NONE && (none || caFile.isEmpty())) {
+            // verify_client needs certfile and cafile. Refuse to start rather than admit unverified clients.
             section.problem(
                     "verify_client",
                     "needs " + section.at(none ? "certfile" : "cafile"),
                     none
-                            ? "name this node's certificate, for without it there is no TLS"
-                            : "name the file of the authorities that sign the clients' certificates");
+                            ? "specify this node's certificate, which enables TLS"
+                            : "specify the CA file that verifies client certificates");
         }
-        // Without verify_client, cafile is not used.
-        TlsFiles files = files(section, clients == ClientCertificates.NONE ? Optional.empty() : authorities);
+        TlsFiles files = files(section, clients == ClientCertificates.NONE ? Optional.empty() : caFile);
         return none ? Optional.empty() : Optional.of(new Tls(files, suites, clients));
     }
 
-    /** @param authorities that sign the other side's certificate; empty if it is not checked */
-    private static TlsFiles files(Section section, Optional<Path> authorities) {
+    /** Reads the certificate and key paths. Peers are verified against {@code caFile}, if it is present. */
+    private static TlsFiles files(Section section, Optional<Path> caFile) {
         Optional<Path> certificate = section.path("certfile");
         Optional<Path> key = section.path("keyfile");
         if (key.isPresent() && !section.has("certfile")) {
-            section.problem("keyfile", "has no certificate beside it", "name that in " + section.at("certfile"));
+            section.problem("keyfile", "is set without a certificate", "set " + section.at("certfile"));
         }
         return new TlsFiles(
-                authorities,
+                caFile,
                 certificate,
                 certificate.isEmpty() ? Optional.empty() : key,
                 section.text("keyfile_password"),
-                authorities.isPresent());
+                caFile.isPresent());
     }
 
-    /** An unknown word counts as the default here; {@link SchemaCheck} reports it. */
+    /** Parses an enum value. An unknown value yields the default; {@link SchemaCheck} reports it. */
     private static <E extends Enum<E>> E choice(Class<E> type, Section section, String key) {
         String word = section.textOrDefault(key).toUpperCase(Locale.ROOT);
         boolean known = EnumSet.allOf(type).stream().map(Enum::name).anyMatch(word::equals);
-        return Enum.valueOf(type, known ? word : section.fallback(key).toUpperCase(Locale.ROOT));
+        return Enum.valueOf(type, known ? word : section.defaultValue(key).toUpperCase(Locale.ROOT));
     }
 
-    private static Optional<Address> address(Section section, String text) {
+    private static Optional<HostPort> address(Section section, String text) {
         if (text.isEmpty()) {
             return Optional.empty();
         }
-        Optional<Address> address = Address.parse(text, -1);
+        Optional<HostPort> address = HostPort.parseLenient(text, -1);
         if (address.isEmpty()) {
-            section.problem("listen", "is not host:port", "write such as 10.0.0.1:8008");
+            section.problem("listen", "is not host:port", "use a value such as 10.0.0.1:8008");
         }
         return address;
     }
 
-    /** Published as {@code api_url}. */
     public String apiUrl() {
         return (tls.isPresent() ? "https://" : "http://") + connect + "/patroni";
     }

@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What the PostgreSQL module goes by while the agent runs: this node's own configuration and, where that is silent, the cluster's.
- * Each of them changes on its own, on a thread of its own. Nothing here waits, for one of them is the agent's.
+ * Merges the local and the dynamic PostgreSQL settings and applies the result. Both the reload thread and the HA cycle
+ * call this class, so no method may block.
  */
 public final class ServerConfig {
 
@@ -25,86 +25,84 @@ public final class ServerConfig {
     private final BooleanSupplier listens;
     private final Consumer<LauncherConfig> published;
     private final Map<String, Object> atStart;
-    private Map<String, Object> atOnce;
-    private Map<String, Object> waiting;
-    private LauncherConfig own;
-    private LauncherConfig inForce;
+    private Map<String, Object> reloadable;
+    private Map<String, Object> pendingRestart;
+    private LauncherConfig local;
+    private LauncherConfig effective;
     private boolean toPublish;
 
     /**
-     * @param known the cluster's configuration that the server's keeper was made with
-     * @param server takes what has changed
-     * @param listens whether the server listens where it was last told to
-     * @param published tells others where the server is
+     * @param known the dynamic configuration with which the PostgreSQL adapter was created
+     * @param server applies changed settings to the PostgreSQL adapter
+     * @param listens whether PostgreSQL listens on the currently configured address
+     * @param published publishes the address of PostgreSQL to other nodes
      */
     public ServerConfig(
-            LauncherConfig own,
+            LauncherConfig local,
             DynamicConfig known,
             Consumer<PgConfig> server,
             BooleanSupplier listens,
             Consumer<LauncherConfig> published) {
-        this.own = own;
-        this.inForce = ClustersKeys.under(own, ClustersKeys.all(known.section("postgresql")));
-        this.atStart = ClustersKeys.atStart(known.section("postgresql"));
-        atStart.keySet().removeIf(this::isOwn);
-        this.waiting = atStart;
-        this.atOnce = ClustersKeys.atOnce(known.section("postgresql"));
+        this.local = local;
+        this.effective = ClusterWideDefaults.applyTo(local, ClusterWideDefaults.all(known.section("postgresql")));
+        this.atStart = ClusterWideDefaults.restartOnly(known.section("postgresql"));
+        atStart.keySet().removeIf(this::isSetLocally);
+        this.pendingRestart = atStart;
+        this.reloadable = ClusterWideDefaults.reloadable(known.section("postgresql"));
         this.server = server;
         this.listens = listens;
         this.published = published;
     }
 
-    /** This node's own configuration was read again. */
-    public synchronized void own(LauncherConfig next) {
-        own = next;
+    public synchronized void local(LauncherConfig next) {
+        local = next;
         apply();
     }
 
-    /** After each pass, on the agent's thread, and before what it decided is done. */
-    public void onPass(StatusBoard.Pass pass) {
-        cluster(pass.settings().postgres().dynamic());
+    /** Applies the dynamic configuration. Runs on the agent thread in each HA cycle, before the cycle's actions. */
+    public void onPass(StatusBoard.Cycle pass) {
+        applyDynamic(pass.settings().postgres().dynamic());
     }
 
-    /** @param section the cluster's section {@code postgresql} */
-    synchronized void cluster(Map<String, Object> section) {
-        Map<String, Object> now = ClustersKeys.atOnce(section);
-        if (!now.equals(atOnce)) {
-            atOnce = now;
+    synchronized void applyDynamic(Map<String, Object> section) {
+        Map<String, Object> now = ClusterWideDefaults.reloadable(section);
+        if (!now.equals(reloadable)) {
+            reloadable = now;
             apply();
         }
-        Map<String, Object> later = ClustersKeys.atStart(section);
-        later.keySet().removeIf(this::isOwn);
-        if (!later.equals(waiting)) {
-            waiting = later;
+        Map<String, Object> later = ClusterWideDefaults.restartOnly(section);
+        later.keySet().removeIf(this::isSetLocally);
+        if (!later.equals(pendingRestart)) {
+            pendingRestart = later;
             if (!later.equals(atStart)) {
-                LOG.warn("the cluster's configuration has another postgresql.bin_name or postgresql.config_base_name:"
-                        + " in force only after a restart of this agent");
+                LOG.warn("The dynamic configuration changed postgresql.bin_name or postgresql.config_base_name;"
+                        + " the change takes effect only after a restart of this agent");
             }
         }
         if (toPublish && listens.getAsBoolean()) {
-            // Other nodes must not be sent to an address at which the server does not listen yet.
+            // Publish the address only after PostgreSQL listens on it; otherwise other nodes could not connect.
             toPublish = false;
-            published.accept(inForce);
+            published.accept(effective);
         }
     }
 
-    private boolean isOwn(String key) {
-        return own.document().at(List.of("postgresql", key)).isPresent();
+    private boolean isSetLocally(String key) {
+        return local.document().at(List.of("postgresql", key)).isPresent();
     }
 
     private void apply() {
         Map<String, Object> clusters = new LinkedHashMap<>(atStart);
-        clusters.putAll(atOnce);
-        Optional<Path> former = inForce.postgres().folders().binDir();
-        inForce = ClustersKeys.under(own, clusters);
+        clusters.putAll(reloadable);
+        Optional<Path> former = effective.postgres().directories().binDir();
+        effective = ClusterWideDefaults.applyTo(local, clusters);
         if (clusters.containsKey("bin_dir")
                 && former.isPresent()
-                && inForce.postgres().folders().binDir().isEmpty()) {
-            // The new folder has no server in it. Without a setting one of another version than the data may be found.
+                && effective.postgres().directories().binDir().isEmpty()) {
+            // The new bin_dir was rejected, so keep the old one. Searching the PATH might find the wrong major version.
             clusters.put("bin_dir", former.get().toString());
-            inForce = ClustersKeys.under(own, clusters);
+            effective = ClusterWideDefaults.applyTo(local, clusters);
         }
-        server.accept(inForce.postgres());
+        server.accept(effective.postgres());
         toPublish = true;
     }
 }

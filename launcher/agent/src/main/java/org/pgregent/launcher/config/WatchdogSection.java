@@ -4,15 +4,18 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Locale;
 import java.util.Optional;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Problem;
+import org.pgregent.launcher.config.schema.SchemaCheck;
+import org.pgregent.launcher.config.schema.Section;
 import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.WatchdogConfig.Mode;
 
-/** Reads the section {@code watchdog}. */
 final class WatchdogSection {
 
     private WatchdogSection() {}
 
-    /** {@link SchemaCheck} reports wrong values; here they count as the default. */
+    /** Parses the watchdog section. An invalid value yields the default; {@link SchemaCheck} reports it. */
     static WatchdogConfig read(Document document) {
         Section section = new Section("", document.values(), new ArrayList<>()).section("watchdog");
         Mode mode =
@@ -24,13 +27,13 @@ final class WatchdogSection {
         return new WatchdogConfig(
                 mode,
                 section.path("device")
-                        .orElse(Path.of(section.fallback("device")))
+                        .orElse(Path.of(section.defaultValue("device")))
                         .toAbsolutePath(),
-                section.wholeOrDefault("safety_margin"),
+                section.integerOrDefault("safety_margin"),
                 section.textOrDefault("driver").equalsIgnoreCase("testing"));
     }
 
-    /** Ignorable, because the service may load the driver right before it starts the agent. */
+    /** Checks the device if the mode is "required". Not fatal, because its driver may be loaded before startup. */
     static Optional<Problem> onThisHost(Document document) {
         return Optional.of(read(document))
                 .filter(watchdog -> watchdog.mode() == Mode.REQUIRED)

@@ -6,27 +6,28 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Problem;
+import org.pgregent.launcher.config.schema.Section;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
- * The configuration of a node without PostgreSQL: it only carries a server of the quorum, so that two nodes with PostgreSQL are
- * enough. It has to be asked for by {@code witness: true}, because a forgotten section looks the same.
- *
- * @param dataDir where that server keeps its data
- * @param hints nothing is wrong, but a person should know
+ * The configuration of a witness, which runs only an embedded DCS server so that two PostgreSQL nodes have a quorum. It
+ * requires {@code witness: true}, because the {@code postgresql} section could be missing by mistake.
  */
 public record WitnessConfig(
         String scope,
         NodeName name,
-        LauncherConfig.Store store,
+        LauncherConfig.DcsSection dcs,
         Path dataDir,
-        OwnSection own,
+        RegentSection own,
         LogConfig log,
         List<String> hints) {
 
     private static final String EMBEDDED = "embedded";
 
-    public static boolean isAskedFor(Map<String, Object> document) throws ConfigException {
+    public static boolean isWitness(Map<String, Object> document) throws ConfigException {
         List<String> problems = new ArrayList<>();
         boolean asked = new Section("", document, problems).section("regent").flag("witness");
         if (!problems.isEmpty()) {
@@ -39,25 +40,26 @@ public record WitnessConfig(
         List<String> problems = new ArrayList<>();
         Section top = new Section("", document.values(), problems);
         Section regent = top.section("regent");
-        String scope = top.required("scope", "name the cluster whose quorum this node belongs to, such as main");
+        String scope =
+                top.required("scope", "specify the name of the cluster that this witness belongs to, such as main");
         NodeName name = LauncherConfig.name(top, top);
         if (top.has("postgresql")) {
-            regent.problem("witness", "stands beside a section postgresql", "remove one of the two");
+            regent.problem("witness", "conflicts with the postgresql section", "remove one of the two");
         }
-        Optional<LauncherConfig.Store> store = LauncherConfig.store(top, catalog, problems);
+        Optional<LauncherConfig.DcsSection> store = LauncherConfig.dcs(top, catalog, problems);
         Optional<Path> dataDir = store.flatMap(found -> {
             Section embedded = top.section(found.section()).section(EMBEDDED);
             if (!found.settings().containsKey(EMBEDDED)) {
                 regent.problem(
                         "witness",
-                        "wants a server in this agent, and the section " + found.section() + " has none",
-                        "add the section " + found.section() + "." + EMBEDDED + ", or run no witness");
+                        "requires an embedded DCS server, but the section " + found.section() + " configures none",
+                        "add the section " + found.section() + "." + EMBEDDED + ", or do not run a witness");
                 return Optional.empty();
             }
-            embedded.required("data_dir", "name a folder for the server's data");
+            embedded.required("data_dir", "specify the data directory of the embedded server");
             return embedded.path("data_dir");
         });
-        OwnSection own = OwnSection.read(regent, dataDir.orElse(Path.of("/data_dir/unknown")));
+        RegentSection own = RegentSection.read(regent, dataDir.orElse(Path.of("/data_dir/unknown")));
         LogConfig log = LogConfig.read(top.section("log"));
         if (!problems.isEmpty()) {
             throw new ConfigException(problems);

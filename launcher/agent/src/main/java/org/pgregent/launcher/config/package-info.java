@@ -1,6 +1,3 @@
-/**
- * The configuration: where each value came from, what each key means, what is wrong, and the values that the agent's parts are
- * given.
- */
+/** Parses and reloads the configuration into typed settings. Internal API. */
 @org.jspecify.annotations.NullMarked
 package org.pgregent.launcher.config;

@@ -4,12 +4,10 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
 /**
- * How a plug-in's code is run: with its own class loader as the thread's, for many a library looks for its parts there and not where
- * it came from itself (ServiceLoader, JNDI, parsers). Threads it starts meanwhile inherit it.
- *
- * @param place its jar or folder, for messages
+ * Runs plug-in code with the plug-in's loader as the context class loader, which libraries such as JNDI use to find
+ * classes. Threads that the plug-in starts inherit the loader.
  */
-record PluginContext(ClassLoader loader, String place) {
+record PluginContext(ClassLoader loader, String location) {
 
     interface Work<T, E extends Exception> {
         T run() throws E;
@@ -30,18 +28,17 @@ record PluginContext(ClassLoader loader, String place) {
         }
     }
 
-    /** A call of the store; classes that do not fit together make it a refusal, which says what to do. */
     <T> T call(Work<T, DcsException> work) throws DcsException {
         try {
             return run(work);
         } catch (LinkageError e) {
-            throw new DcsRefusedException(misfit(e), e);
+            throw new DcsRefusedException(linkageErrorMessage(e), e);
         }
     }
 
-    String misfit(LinkageError e) {
-        return place + " does not fit: " + e
-                + "; put the library it lacks beside it, in a folder with its jar, or get the"
-                + " version of it that was built for this pgregent and this Java";
+    String linkageErrorMessage(LinkageError e) {
+        return location + " is incompatible or incomplete: " + e
+                + "; put the plug-in's jar and any missing library into one subdirectory, or use a"
+                + " plug-in version built for these pgregent and Java versions";
     }
 }

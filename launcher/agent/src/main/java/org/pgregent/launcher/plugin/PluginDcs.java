@@ -12,7 +12,7 @@ import org.pgregent.dcs.spi.ServiceRegistry;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** A plug-in's connection, each call in its own context; hints come back in ours. */
+/** Wraps a plug-in's DCS connection. Calls run with the plug-in's context class loader, and watch callbacks with the agent's. */
 final class PluginDcs implements Dcs {
 
     private final Dcs plugin;

@@ -10,20 +10,19 @@ import org.jspecify.annotations.Nullable;
 import org.pgregent.dcs.spi.DcsProvider;
 
 /**
- * Loads the classes of one plug-in. It sees the JDK, what the two sides speak with each other ({@link #SHARED}), and its own jars,
- * of which the last come before the JDK's; of our libraries it sees none. So neither side's libraries can get in the way of the
- * other's, and a plug-in that forgot one fails at once, not when we change ours.
+ * The class loader of one plug-in. It hides the agent's libraries except {@link #SHARED}, so versions cannot conflict,
+ * and a missing dependency fails immediately instead of after a pgregent upgrade.
  */
 final class PluginLoader extends URLClassLoader {
 
-    /** The same classes for us and for every plug-in. */
+    /** The packages that the agent and all plug-ins load from the same class loader. */
     static final List<String> SHARED = List.of("org.pgregent.dcs.spi.", "org.slf4j.", "org.jspecify.");
 
     static {
         registerAsParallelCapable();
     }
 
-    private final ClassLoader ours = DcsProvider.class.getClassLoader();
+    private final ClassLoader agentLoader = DcsProvider.class.getClassLoader();
 
     PluginLoader(String name, URL[] jars) {
         super(name, jars, ClassLoader.getPlatformClassLoader());
@@ -34,7 +33,7 @@ final class PluginLoader extends URLClassLoader {
         synchronized (getClassLoadingLock(name)) {
             Class<?> loaded = findLoadedClass(name);
             if (loaded == null) {
-                loaded = firstOf(name);
+                loaded = lookUp(name);
             }
             if (resolve) {
                 resolveClass(loaded);
@@ -43,11 +42,14 @@ final class PluginLoader extends URLClassLoader {
         }
     }
 
-    /** Only the JDK may define java.*, so it is asked first; a bridge to SLF4J that we lack may come with the plug-in. */
-    private Class<?> firstOf(String name) throws ClassNotFoundException {
+    /**
+     * Loads java.* classes from the JDK, {@link #SHARED} packages from the agent, and other classes from the plug-in's
+     * jars first. If the agent lacks a shared class, such as an SLF4J bridge, the plug-in's jars are searched too.
+     */
+    private Class<?> lookUp(String name) throws ClassNotFoundException {
         if (SHARED.stream().anyMatch(name::startsWith)) {
             try {
-                return ours.loadClass(name);
+                return agentLoader.loadClass(name);
             } catch (ClassNotFoundException notOurs) {
                 return findClass(name);
             }

@@ -10,7 +10,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 
-/** A provider from a plug-in. What it says of itself is asked once. */
+/** Wraps a plug-in's DCS provider and caches its name, sections and shortest TTL. */
 final class PluginProvider implements DcsProvider {
 
     private final DcsProvider plugin;
@@ -23,7 +23,7 @@ final class PluginProvider implements DcsProvider {
         this.plugin = plugin;
         this.context = context;
         this.name = context.run(plugin::name);
-        // In its order: the first one is the usual.
+        // Preserve the order of the section names, because the plug-in lists its preferred name first.
         this.sections = Collections.unmodifiableSet(new LinkedHashSet<>(context.run(plugin::sections)));
         this.shortestTtl = context.run(plugin::shortestTtl);
     }
@@ -66,7 +66,6 @@ final class PluginProvider implements DcsProvider {
         });
     }
 
-    /** The plug-in's own class, as its author knows it. */
     @Override
     public String toString() {
         return plugin.getClass().getName();

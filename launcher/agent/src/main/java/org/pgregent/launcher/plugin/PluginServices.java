@@ -5,7 +5,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Service;
 import org.pgregent.dcs.spi.ServiceRegistry;
 
-/** A plug-in's list of services, each call in its own context. */
+/** Wraps a plug-in's service registry so that each call runs with the plug-in's context class loader. */
 record PluginServices(ServiceRegistry plugin, PluginContext context) implements ServiceRegistry {
 
     @Override

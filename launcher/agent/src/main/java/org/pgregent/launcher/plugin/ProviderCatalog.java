@@ -11,60 +11,57 @@ import java.util.ServiceLoader;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.pgregent.dcs.spi.DcsProvider;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.Section;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Key;
+import org.pgregent.launcher.config.schema.Section;
 
-/** The kinds of stores there are: on the class path, and in the folder of plug-ins. */
+/** The available DCS providers, from the class path and the plug-in directory. */
 public final class ProviderCatalog {
 
     private static final String CLASS_PATH = "the class path";
 
-    private record Found(DcsProvider provider, String kind, String place) {
+    private record Found(DcsProvider provider, String kind, String location) {
         @Override
         public String toString() {
-            return provider.name() + " (" + kind + " from " + place + ")";
+            return provider.name() + " (" + kind + " from " + location + ")";
         }
     }
 
     private final Map<String, DcsProvider> bySection = new TreeMap<>();
     private final List<String> names;
 
-    /** What stands on the class path. */
     public static ProviderCatalog onClassPath() throws ConfigException {
         return new ProviderCatalog(classPath(), Optional.empty());
     }
 
-    /** The same, and what lies in the folder that a configuration names or in the usual one. */
     public static ProviderCatalog of(Map<String, Object> document) throws ConfigException {
-        return with(pluginFolder(document));
+        return with(pluginDirectory(document));
     }
 
-    /** What stands on the class path, and what lies in this folder. */
-    public static ProviderCatalog with(Optional<Path> folder) throws ConfigException {
+    public static ProviderCatalog with(Optional<Path> directory) throws ConfigException {
         List<Found> found = classPath();
-        if (folder.isPresent()) {
-            for (PluginFolder.Plugin plugin : PluginFolder.load(folder.get())) {
+        if (directory.isPresent()) {
+            for (PluginDirectory.Plugin plugin : PluginDirectory.load(directory.get())) {
                 found.add(new Found(
                         plugin.provider(),
                         plugin.provider().toString(),
-                        plugin.place().toString()));
+                        plugin.location().toString()));
             }
         }
-        return new ProviderCatalog(found, folder);
+        return new ProviderCatalog(found, directory);
     }
 
-    /** {@code regent.plugins}, or the usual place if it is there. */
-    public static Optional<Path> pluginFolder(Map<String, Object> document) throws ConfigException {
+    public static Optional<Path> pluginDirectory(Map<String, Object> document) throws ConfigException {
         List<String> problems = new ArrayList<>();
         Section section = new Section("", document, problems).section("regent");
         Optional<Path> named = section.path("plugins");
         if (named.isPresent() && !Files.isDirectory(named.get())) {
-            section.problem("plugins", "is no folder", "make it, or leave the key out");
+            section.problem("plugins", "is not a directory", "create it, or remove the key");
         }
         if (!problems.isEmpty()) {
             throw new ConfigException(problems);
         }
-        return named.isPresent() ? named : PluginFolder.usual();
+        return named.isPresent() ? named : PluginDirectory.defaultLocation();
     }
 
     private static List<Found> classPath() throws ConfigException {
@@ -75,12 +72,11 @@ public final class ProviderCatalog {
             }
             return found;
         } catch (ServiceConfigurationError e) {
-            throw new ConfigException(
-                    "a store on the class path cannot be loaded (" + e.getMessage() + "): correct or remove its jar");
+            throw new ConfigException("a DCS provider on the class path cannot be loaded (" + e.getMessage()
+                    + "): correct or remove its jar");
         }
     }
 
-    /** @throws ConfigException if there is none, or two answer for the same name */
     public static ProviderCatalog of(List<DcsProvider> found) throws ConfigException {
         return new ProviderCatalog(
                 found.stream()
@@ -89,29 +85,29 @@ public final class ProviderCatalog {
                 Optional.empty());
     }
 
-    private ProviderCatalog(List<Found> found, Optional<Path> folder) throws ConfigException {
+    private ProviderCatalog(List<Found> found, Optional<Path> directory) throws ConfigException {
         if (found.isEmpty()) {
-            throw new ConfigException("no store is on the class path"
-                    + folder.map(path -> " or in " + path).orElse("")
-                    + ": add the jar of one, such as dcs-zookeeper");
+            throw new ConfigException("no DCS provider was found on the class path"
+                    + directory.map(path -> " or in " + path).orElse("")
+                    + ": add a provider's jar, such as dcs-zookeeper");
         }
         Map<String, Found> byName = new TreeMap<>();
         for (Found each : found) {
             String name = each.provider().name();
             if (byName.put(name, each) != null) {
-                throw two("have the name " + name, found);
+                throw conflict("have the name " + name, found);
             }
             for (String section : each.provider().sections()) {
                 if (bySection.put(section, each.provider()) != null) {
-                    throw two("answer for the section " + section, found);
+                    throw conflict("handle the section " + section, found);
                 }
             }
         }
         this.names = List.copyOf(byName.keySet());
     }
 
-    private static ConfigException two(String clash, List<Found> found) {
-        return new ConfigException("two stores " + clash + ": remove one of them; found are "
+    private static ConfigException conflict(String clash, List<Found> found) {
+        return new ConfigException("two DCS providers " + clash + ": remove one of them; found "
                 + found.stream().map(Found::toString).sorted().collect(Collectors.joining(", ")));
     }
 
@@ -119,11 +115,19 @@ public final class ProviderCatalog {
         return Optional.ofNullable(bySection.get(section));
     }
 
+    /** Returns the key's default value: from the provider for a key of a DCS section, otherwise from the schema. */
+    public String defaultValue(Key key) {
+        return forSection(key.section())
+                .map(provider -> provider.defaults().get(key.name()))
+                .map(String::valueOf)
+                .orElse(key.defaultValue());
+    }
+
     public List<String> names() {
         return names;
     }
 
-    /** In alphabetical order, which is the order of preference. */
+    /** Returns the providers' section names in alphabetical order, which is also their order of precedence. */
     public List<String> sections() {
         return List.copyOf(bySection.keySet());
     }

@@ -1,3 +1,3 @@
-/** Stores that are dropped in a folder: found, checked, and run in a class loader of their own. */
+/** Loads each DCS plug-in in its own class loader. Internal API. */
 @org.jspecify.annotations.NullMarked
 package org.pgregent.launcher.plugin;

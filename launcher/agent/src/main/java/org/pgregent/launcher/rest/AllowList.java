@@ -8,12 +8,11 @@ import java.util.OptionalInt;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Addresses and networks; names are looked up once, when the list is made. */
+/** The addresses and networks of {@code restapi.allowlist}. Host names are resolved once, in the constructor. */
 final class AllowList {
 
     private static final Logger LOG = LoggerFactory.getLogger(AllowList.class);
 
-    /** @param bits how many of them count */
     private record Network(byte[] address, int bits) {
         boolean contains(byte[] other) {
             if (other.length != address.length) {
@@ -31,13 +30,12 @@ final class AllowList {
 
     private final List<Network> networks = new ArrayList<>();
 
-    /** @param entries hosts, addresses and networks such as {@code 10.0.0.0/24}; what is none of these is left out, with a warning */
     AllowList(List<String> entries) {
         for (String entry : entries) {
             int slash = entry.indexOf('/');
             String host = (slash < 0 ? entry : entry.substring(0, slash)).strip();
             try {
-                // An empty name would be this very host.
+                // Skip an empty host name, which InetAddress would resolve to the loopback address.
                 InetAddress[] addresses = host.isEmpty() ? new InetAddress[0] : InetAddress.getAllByName(host);
                 boolean added = false;
                 for (InetAddress address : addresses) {
@@ -51,11 +49,13 @@ final class AllowList {
                     }
                 }
                 if (!added) {
-                    LOG.warn("restapi.allowlist: '{}' is no host, address or network and admits no caller", entry);
+                    LOG.warn(
+                            "restapi.allowlist: '{}' is not a valid host name, address or network and is ignored",
+                            entry);
                 }
             } catch (UnknownHostException e) {
                 LOG.warn(
-                        "restapi.allowlist: '{}' cannot be looked up and admits no caller until the configuration is read again",
+                        "restapi.allowlist: '{}' cannot be resolved and is ignored until the configuration is reloaded",
                         entry);
             }
         }

@@ -32,39 +32,39 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
-/** Between HTTP and {@link RestApi}: which thread answers, what an answer carries, how much of a request is read. */
+/** The Jetty handler for {@link RestApi}: selects the thread pool, limits the body size and sets headers. */
 final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ApiHandler.class);
-    private static final Set<String> CHANGING = Set.of("POST", "PUT", "PATCH", "DELETE");
+    private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
 
-    /** These ask the store, which may take seconds to answer or not to. */
-    private static final Set<String> OF_THE_STORE = Set.of("cluster", "history", "config", "failsafe");
+    /** The endpoints that read the DCS and can therefore block for seconds. */
+    private static final Set<String> DCS_ENDPOINTS = Set.of("cluster", "history", "config", "failsafe");
 
     private static final String ALLOWS_ORIGIN = "Access-Control-Allow-Origin";
     private static final Pattern LEADING_SLASHES = Pattern.compile("^/+");
-    private static final int AT_ONCE_MAX = 8;
+    private static final int THREADS_MAX = 8;
     private static final int BODY_MAX = 64 * 1024;
 
     private final RestApi api;
-    private final SlowRequests slow;
+    private final RequestReadTimeout slow;
     private final ExecutorService changes = threads("rest-change");
     private final ExecutorService readers = threads("rest-store");
 
-    /** Apart from other changes, which may take minutes: a primary stops if this request is turned away. */
+    /** A separate pool for POST /failsafe: if slow requests crowded it out, the calling primary would demote. */
     private final ExecutorService failsafe = threads("rest-failsafe");
 
     private volatile Map<String, String> headers;
     private volatile boolean onlyFailsafe;
 
-    ApiHandler(RestApi api, RestConfig config, SlowRequests slow) {
+    ApiHandler(RestApi api, RestConfig config, RequestReadTimeout slow) {
         this.api = api;
         this.slow = slow;
         this.headers = headers(config);
     }
 
     private static ExecutorService threads(String name) {
-        return new ThreadPoolExecutor(0, AT_ONCE_MAX, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), work -> {
+        return new ThreadPoolExecutor(0, THREADS_MAX, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), work -> {
             Thread thread = new Thread(work, name);
             thread.setDaemon(true);
             return thread;
@@ -95,7 +95,6 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         return headers;
     }
 
-    /** Who asks, and with what. */
     private static Caller caller(Request request) {
         InetAddress from = request.getConnectionMetaData().getRemoteSocketAddress() instanceof InetSocketAddress address
                 ? address.getAddress()
@@ -112,34 +111,34 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     @Override
     public boolean handle(Request request, Response response, Callback callback) {
         Connection connection = request.getConnectionMetaData().getConnection();
-        slow.arrived(connection);
-        // Before the answer is complete, for the next request may be read right after it.
+        slow.stopTimer(connection);
+        // Restart the read timeout before completing the response, because Jetty may read the next request immediately.
         Exchange exchange = new Exchange(
-                request, response, Callback.from(() -> slow.awaits(connection), callback), caller(request));
+                request, response, Callback.from(() -> slow.startTimer(connection), callback), caller(request));
         if (onlyFailsafe
                 && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
-        } else if (CHANGING.contains(request.getMethod())) {
-            // These wait for what they ask for, however long it takes: health checks must not wait behind them.
+        } else if (MODIFYING_METHODS.contains(request.getMethod())) {
+            // These requests block until the operation ends; separate threads keep health checks responsive.
             request.addIdleTimeoutListener(timeout -> false);
             exchange.answerOn(exchange.path().equals("/failsafe") ? failsafe : changes, () -> change(exchange));
-        } else if (request.getMethod().equals("GET") && OF_THE_STORE.contains(RestApi.firstOf(exchange.path()))) {
-            exchange.answerOn(readers, () -> look(exchange));
+        } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
+            exchange.answerOn(readers, () -> read(exchange));
         } else if (isForEvents(exchange)) {
-            api.own().events().open(response, callback);
+            api.regentApi().events().open(response, callback);
         } else {
-            exchange.answer(() -> look(exchange));
+            exchange.answer(() -> read(exchange));
         }
         return true;
     }
 
     private boolean isForEvents(Exchange exchange) {
         return exchange.request.getMethod().equals("GET")
-                && exchange.path().equals(OwnApi.EVENTS)
-                && api.own().isOpenTo(exchange.caller);
+                && exchange.path().equals(RegentApi.EVENTS)
+                && api.regentApi().isOpenTo(exchange.caller);
     }
 
-    private Reply look(Exchange exchange) {
+    private Reply read(Exchange exchange) {
         return api.answer(
                 exchange.request.getMethod(),
                 exchange.path(),
@@ -148,21 +147,24 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     }
 
     private Reply change(Exchange exchange) throws InterruptedException {
-        // Only browsers send this header. Without the check, any web page opened on this host could change the cluster.
+        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster.
         if (exchange.request.getHeaders().contains(HttpHeader.ORIGIN)
                 && headers.keySet().stream().noneMatch(ALLOWS_ORIGIN::equalsIgnoreCase)) {
             return Reply.text(
                     403,
-                    "web pages may not change this cluster; restapi.http_extra_headers with " + ALLOWS_ORIGIN
-                            + " would allow it");
+                    "requests from web pages may not change this cluster; to allow them, add " + ALLOWS_ORIGIN
+                            + " to restapi.http_extra_headers");
         }
         try {
             return api.changes().change(exchange.request.getMethod(), exchange.path(), exchange.caller, exchange::body);
         } catch (IOException e) {
-            LOG.info("a request of {} could not be read: {}", exchange.caller.from(), e.getMessage());
+            LOG.info(
+                    "Rejected a REST request from {}, because its body could not be read: {}",
+                    exchange.caller.from(),
+                    e.getMessage());
             return Reply.page(413, "Content Too Large");
         } finally {
-            api.lookAnew();
+            api.invalidateClusterCache();
         }
     }
 
@@ -177,7 +179,6 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         Reply run() throws InterruptedException;
     }
 
-    /** One request and its answer. */
     private final class Exchange {
         private final Request request;
         private final Response response;
@@ -201,7 +202,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             try {
                 threads.execute(() -> answer(work));
             } catch (RejectedExecutionException busy) {
-                send(Reply.text(503, "too many such requests are under way; try again"));
+                send(Reply.text(503, "too many concurrent requests of this type; try again later"));
             }
         }
 
@@ -209,7 +210,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             try {
                 Reply reply = work.run();
                 send(reply);
-                LOG.atLevel(CHANGING.contains(request.getMethod()) ? Level.INFO : Level.DEBUG)
+                LOG.atLevel(MODIFYING_METHODS.contains(request.getMethod()) ? Level.INFO : Level.DEBUG)
                         .log(
                                 "API thread: {} - - \"{} {} {}\" {} - latency: {} ms",
                                 caller.from().getHostAddress(),
@@ -222,12 +223,11 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 Thread.currentThread().interrupt();
                 callback.failed(e);
             } catch (RuntimeException | StackOverflowError e) {
-                LOG.error("a request of {} failed: {} {}", caller.from(), request.getMethod(), path(), e);
+                LOG.error("REST request from {} failed: {} {}", caller.from(), request.getMethod(), path(), e);
                 send(Reply.page(500, "Internal Server Error"));
             }
         }
 
-        /** Empty if none was announced. */
         Optional<String> body() throws IOException {
             boolean announced = request.getHeaders().contains(HttpHeader.CONTENT_LENGTH)
                     || request.getHeaders().contains(HttpHeader.TRANSFER_ENCODING);
@@ -235,16 +235,15 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 return Optional.empty();
             }
             Connection connection = request.getConnectionMetaData().getConnection();
-            slow.awaits(connection);
+            slow.startTimer(connection);
             try (InputStream in = Request.asInputStream(request)) {
                 byte[] bytes = in.readNBytes(BODY_MAX + 1);
                 if (bytes.length > BODY_MAX) {
-                    throw new IOException("the body has more than " + BODY_MAX + " bytes");
+                    throw new IOException("the request body is larger than " + BODY_MAX + " bytes");
                 }
                 return Optional.of(new String(bytes, StandardCharsets.UTF_8));
             } finally {
-                // From here on it is the caller who waits for us.
-                slow.arrived(connection);
+                slow.stopTimer(connection);
             }
         }
 

@@ -3,15 +3,10 @@ package org.pgregent.launcher.rest;
 import java.net.InetAddress;
 import java.util.Optional;
 
-/**
- * Who makes a request.
- *
- * @param authorization the header of that name
- * @param certified it has shown a certificate, and that was found good
- */
+/** The client of a REST request. {@code certified} is true if it presented a valid TLS certificate. */
 record Caller(InetAddress from, Optional<String> authorization, boolean certified) {
 
-    /** Without what may be a password. */
+    /** Omits the Authorization header, which may contain a password. */
     @Override
     public String toString() {
         return from.getHostAddress();

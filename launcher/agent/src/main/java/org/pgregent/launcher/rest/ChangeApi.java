@@ -8,53 +8,45 @@ import java.util.Set;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
-/** Requests that change something: who may make them, and what they must look like. */
+/** Authorizes, validates and dispatches the REST requests that modify state. */
 final class ChangeApi {
 
-    /** What comes with a request. */
     interface Body {
-        /** Empty if none was announced. */
         Optional<String> read() throws IOException;
     }
 
-    /** Does what a request asks for, once it is clear that it may. */
-    private interface Deed {
+    private interface RequestAction {
         Reply run(Map<String, Object> fields) throws InterruptedException;
     }
 
     private static final Set<String> WITHOUT_BODY =
             Set.of("DELETE switchover", "DELETE restart", "POST reload", "POST sigterm");
 
-    /** All others must have one, and it must be an object with something in it. */
+    /** Any request that is listed neither here nor in WITHOUT_BODY needs a non-empty JSON object as its body. */
     private static final Set<String> BODY_OPTIONAL = Set.of("POST restart", "POST reinitialize");
 
-    private final Access access;
+    private final AccessControl access;
     private final HandoverApi handovers;
     private final ConfigApi configuration;
     private final OperationsApi operations;
 
-    ChangeApi(Access access, HandoverApi handovers, ConfigApi configuration, OperationsApi operations) {
+    ChangeApi(AccessControl access, HandoverApi handovers, ConfigApi configuration, OperationsApi operations) {
         this.operations = operations;
         this.access = access;
         this.handovers = handovers;
         this.configuration = configuration;
     }
 
-    /** For a caller without a certificate. */
     Reply change(String method, String path, InetAddress from, Optional<String> authorization, Body body)
             throws IOException, InterruptedException {
         return change(method, path, new Caller(from, authorization, false), body);
     }
 
-    /**
-     * May take as long as what it asks for.
-     *
-     * @param body read only once it is clear that this caller may ask
-     */
+    /** Reads the body only after authorizing the caller. May block until the operation has finished. */
     Reply change(String method, String path, Caller caller, Body body) throws IOException, InterruptedException {
-        String what = method + " " + RestApi.firstOf(path);
-        Optional<Deed> deed = deed(what);
-        if (deed.isEmpty()) {
+        String what = method + " " + RestApi.firstSegment(path);
+        Optional<RequestAction> action = actionFor(what);
+        if (action.isEmpty()) {
             return Reply.unsupported(method);
         }
         Optional<Reply> refusal =
@@ -63,7 +55,7 @@ final class ChangeApi {
             return refusal.get();
         }
         if (WITHOUT_BODY.contains(what)) {
-            return deed.get().run(Map.of());
+            return action.get().run(Map.of());
         }
         boolean optional = BODY_OPTIONAL.contains(what);
         Optional<String> text = body.read().or(() -> optional ? Optional.of("{}") : Optional.empty());
@@ -72,24 +64,24 @@ final class ChangeApi {
         }
         Optional<Map<String, Object>> fields = Json.object(text.get().isBlank() && optional ? "{}" : text.get())
                 .filter(object -> optional || !object.isEmpty());
-        return fields.isEmpty() ? Reply.page(400, "Bad Request") : deed.get().run(fields.get());
+        return fields.isEmpty() ? Reply.page(400, "Bad Request") : action.get().run(fields.get());
     }
 
-    private Optional<Deed> deed(String what) {
+    private Optional<RequestAction> actionFor(String what) {
         return switch (what) {
-            case "POST switchover" -> Optional.of(fields -> handovers.order("switchover", fields));
-            case "POST failover" -> Optional.of(fields -> handovers.order("failover", fields));
+            case "POST switchover" -> Optional.of(fields -> handovers.submit("switchover", fields));
+            case "POST failover" -> Optional.of(fields -> handovers.submit("failover", fields));
             case "DELETE switchover" -> Optional.of(fields -> handovers.cancel());
             case "POST restart" -> Optional.of(operations::restart);
             case "DELETE restart" -> Optional.of(fields -> operations.cancelRestart());
             case "POST reinitialize" -> Optional.of(operations::reinitialize);
             case "POST reload" -> Optional.of(fields -> operations.reload());
-            case "PATCH config" -> Optional.of(fields -> configuration.patch(fields, access.wantsLogin()));
-            case "PUT config" -> Optional.of(fields -> configuration.put(fields, access.wantsLogin()));
+            case "PATCH config" -> Optional.of(fields -> configuration.patch(fields, access.requiresAuthentication()));
+            case "PUT config" -> Optional.of(fields -> configuration.put(fields, access.requiresAuthentication()));
             case "POST failsafe" -> Optional.of(operations::failsafe);
-            // Of a mode for tests on Windows; elsewhere it does nothing but answer.
+            // Patroni uses this endpoint only for its tests on Windows; elsewhere it replies and does nothing.
             case "POST sigterm" -> Optional.of(fields -> Reply.text(202, "shutdown scheduled"));
-            // Events between the parts of a Citus cluster; without one there is nothing to do about them.
+            // These endpoints carry Citus cluster events. Citus is not supported, so they are only acknowledged.
             case "POST citus", "POST mpp" -> Optional.of(fields -> Reply.text(200, "OK"));
             default -> Optional.empty();
         };

@@ -2,24 +2,22 @@ package org.pgregent.launcher.rest;
 
 import java.util.LinkedHashMap;
 import java.util.Map;
-import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.status.NodeStatus;
 
-/**
- * What listeners are told of, by the name of the event: this node's own part and the cluster as it sees it. Only what changes
- * rarely is in it, so that a change is news. Pure.
- */
+/** Builds the events of {@code GET /regent/events}. Fields that change often are omitted, to limit traffic. */
 final class ClusterEvents {
 
     private ClusterEvents() {}
 
-    static Map<String, String> of(Pass pass, NodeStatus status) {
+    static Map<String, String> of(Cycle pass, NodeStatus status) {
         Map<String, Object> node = new LinkedHashMap<>();
         node.put("name", status.name().value());
         node.put("state", status.state());
-        node.put("role", status.role().word());
+        node.put("role", status.role().patroniName());
         node.put("leads", status.lock());
         status.postgres().wal().timeline().map(Timeline::number).ifPresent(number -> node.put("timeline", number));
 

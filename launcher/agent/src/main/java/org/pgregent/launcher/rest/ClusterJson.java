@@ -16,7 +16,7 @@ import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 
-/** The documents about the whole cluster. Pure. */
+/** Builds the responses to {@code GET /cluster} and {@code GET /history}. Has no side effects. */
 public final class ClusterJson {
 
     private static final List<String> COPIED =
@@ -84,7 +84,6 @@ public final class ClusterJson {
         return standby ? "standby_leader" : "leader";
     }
 
-    /** The word depends on the mode: a member listed in the key sync is synchronous, or one of a quorum. */
     private static String follower(MemberView member, ClusterView cluster) {
         SyncSettings.Mode mode = cluster.syncMode();
         boolean listed =
@@ -96,7 +95,7 @@ public final class ClusterJson {
         return cluster.config().map(config -> config.value().document().get(key));
     }
 
-    /** The order differs with and without a position, as others send it. */
+    /** Adds the lag and lsn fields in Patroni's order: lag first if the position is known, otherwise lsn first. */
     private static void position(Map<String, Object> json, String prefix, Optional<Lsn> position, Lsn leader) {
         if (position.isPresent()) {
             json.put(prefix + "lag", position.get().behind(leader));

@@ -26,19 +26,16 @@ import org.pgregent.launcher.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * Changes the cluster's configuration in the store. Who may ask, and whether the body is an object at all, is seen to before.
- * Whatever the answer, no node takes over what it cannot use; it says so in its log, and this one says it at once.
- */
+/** Handles PATCH and PUT /config. An invalid configuration is still written; the nodes log and ignore it. */
 public final class ConfigApi {
 
     private static final Logger LOG = LoggerFactory.getLogger(ConfigApi.class);
 
     /**
-     * Keys whose values name programs, libraries or files, or let an account log in to PostgreSQL as superuser, which may run
-     * programs too. On a machine without {@code restapi.authentication} every account can send requests.
+     * Matches keys that can run code or grant superuser access to PostgreSQL. Changing them requires authentication,
+     * because otherwise every local account could do it.
      */
-    private static final Pattern POWER = Pattern.compile(
+    private static final Pattern PRIVILEGED_KEYS = Pattern.compile(
             ".*(command|library|libraries|library_path|provider|plugin|file|filename|directory|directories)"
                     + "|bin_dir|bin_name|callbacks|custom_conf|pre_promote|before_stop|create_replica_methods?"
                     + "|pg_hba.*|pg_ident.*",
@@ -50,10 +47,6 @@ public final class ConfigApi {
     private final Duration shortestTtl;
     private final Runnable waker;
 
-    /**
-     * @param shortestTtl the least ttl this node accepts
-     * @param waker ends the agent's sleep
-     */
     public ConfigApi(
             Dcs dcs, Supplier<Duration> retryTimeout, ClusterLayout layout, Duration shortestTtl, Runnable waker) {
         this.dcs = dcs;
@@ -63,20 +56,16 @@ public final class ConfigApi {
         this.waker = waker;
     }
 
-    /**
-     * Lays the change over the configuration as it was read; refused if it was changed meanwhile.
-     *
-     * @param login whether the caller had to show a password or a certificate
-     */
+    /** Merges the change into the configuration. {@code login} is true if the caller authenticated. */
     Reply patch(Map<String, Object> change, boolean login) {
         Optional<Versioned<DynamicConfig>> before;
         try {
             before = read().filter(config -> !config.value().document().isEmpty());
         } catch (DcsException e) {
-            return noStore("read", e, 503);
+            return dcsFailure("read", e, 503);
         }
         if (before.isEmpty()) {
-            return Reply.text(503, "the cluster has no configuration yet that could be changed");
+            return Reply.text(503, "the DCS has no dynamic configuration to patch yet");
         }
         DynamicConfig after = DynamicPatch.applied(before.get().value(), change);
         if (after.equals(before.get().value())) {
@@ -88,17 +77,17 @@ public final class ConfigApi {
         }
         try {
             if (!write(after, Expect.at(new Version(before.get().version())))) {
-                return Reply.text(409, "the configuration was changed meanwhile: look at it, and try again");
+                return Reply.text(409, "the configuration was modified concurrently; review it and try again");
             }
         } catch (DcsException e) {
-            return noStore("written", e, 503);
+            return dcsFailure("written", e, 503);
         }
         waker.run();
-        tell(after);
+        logChange(after);
         return Reply.json(200, after.document());
     }
 
-    /** Puts the document in place of what is there, whatever that is; {@code login} as above. */
+    /** Replaces the whole configuration unconditionally. {@code login} is true if the caller authenticated. */
     Reply put(Map<String, Object> document, boolean login) {
         DynamicConfig after = new DynamicConfig(document);
         try {
@@ -109,10 +98,10 @@ public final class ConfigApi {
             }
             boolean same = before.map(Versioned::value).equals(Optional.of(after));
             if (!same && write(after, Expect.anything())) {
-                tell(after);
+                logChange(after);
             }
         } catch (DcsException e) {
-            return noStore("written", e, 502);
+            return dcsFailure("written", e, 502);
         }
         return Reply.json(200, document);
     }
@@ -120,33 +109,33 @@ public final class ConfigApi {
     private static Optional<Reply> refusal(
             Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean login) {
         DynamicConfig former = before.map(Versioned::value).orElse(new DynamicConfig(Map.of()));
-        Optional<String> power = login ? Optional.empty() : givesPower(former.document(), after.document(), "");
-        if (power.isPresent()) {
+        Optional<String> privilegedKey =
+                login ? Optional.empty() : changedPrivilegedKey(former.document(), after.document(), "");
+        if (privilegedKey.isPresent()) {
             return Optional.of(Reply.text(
                     403,
-                    ("%s can make PostgreSQL's account run any program, so only a caller who logs in may change it:"
+                    ("%s allows running arbitrary programs as the PostgreSQL user, so changing it requires authentication:"
                                     + " set restapi.authentication on this node first. Nothing was changed")
-                            .formatted(power.get())));
+                            .formatted(privilegedKey.get())));
         }
-        // With most of them no other node would take over from a lost leader.
-        List<String> added = Settings.newlyAsked(former, after);
+        // Reject newly enabled features that this version does not support: most of them would prevent a failover.
+        List<String> added = Settings.newlyUnsupported(former, after);
         return added.isEmpty()
                 ? Optional.empty()
                 : Optional.of(Reply.text(
                         422,
-                        "%s: comes with a later version, and this one does not support it. Nothing was changed"
+                        "%s: not supported by this version of pgregent. Nothing was changed"
                                 .formatted(String.join(", ", added))));
     }
 
-    /** The path of a changed value of that kind. */
-    private static Optional<String> givesPower(Map<?, ?> before, Map<?, ?> after, String at) {
+    private static Optional<String> changedPrivilegedKey(Map<?, ?> before, Map<?, ?> after, String at) {
         Set<Object> keys = new LinkedHashSet<>(after.keySet());
         keys.addAll(before.keySet());
         return keys.stream()
                 .filter(key -> !Objects.equals(before.get(key), after.get(key)))
-                .flatMap(key -> POWER.matcher(key.toString()).matches()
+                .flatMap(key -> PRIVILEGED_KEYS.matcher(key.toString()).matches()
                         ? Stream.of(at + key)
-                        : givesPower(map(before.get(key)), map(after.get(key)), at + key + ".").stream())
+                        : changedPrivilegedKey(map(before.get(key)), map(after.get(key)), at + key + ".").stream())
                 .findFirst();
     }
 
@@ -169,24 +158,24 @@ public final class ConfigApi {
                 .written();
     }
 
-    private static Reply noStore(String what, DcsException e, int status) {
-        LOG.warn("the cluster's configuration could not be {}: {}", what, e.getMessage());
+    private static Reply dcsFailure(String what, DcsException e, int status) {
+        LOG.warn("The dynamic configuration in the DCS could not be {}: {}", what, e.getMessage());
         return Reply.text(
                 status,
                 what.equals("read")
-                        ? "the store did not answer, nothing was changed: try again"
-                        : "the store did not confirm the change, which may have been made: look before trying again");
+                        ? "the DCS did not answer and nothing was changed; try again"
+                        : "the DCS did not confirm the change, but may have applied it; check the configuration before trying again");
     }
 
-    private void tell(DynamicConfig written) {
-        LOG.info("the cluster's configuration was changed by a request");
-        Optional<String> refusal = Settings.refusal(written);
+    private void logChange(DynamicConfig written) {
+        LOG.info("The dynamic configuration was changed through the REST API");
+        Optional<String> refusal = Settings.rejectionReason(written);
         refusal.ifPresent(
-                reason -> LOG.warn("no node will take the cluster's new configuration over, because {}", reason));
+                reason -> LOG.warn("All nodes will ignore the new dynamic configuration, because {}", reason));
         if (refusal.isEmpty()) {
             Settings.from(written, shortestTtl)
                     .warnings()
-                    .forEach(warning -> LOG.warn("the cluster's new configuration: {}", warning));
+                    .forEach(warning -> LOG.warn("Problem in the new dynamic configuration: {}", warning));
         }
     }
 }

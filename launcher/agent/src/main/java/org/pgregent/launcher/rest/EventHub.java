@@ -21,24 +21,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells listeners of changes by server-sent events: first the present state, then each change, and a comment now and then so that
- * both sides notice a dead connection. A listener that does not keep up is disconnected, and comes again. One thread does it all
- * and waits for no listener; the other methods only leave it work.
+ * Streams server-sent events: the current state, then each change, and a heartbeat to detect dead connections. One
+ * thread does all the work without blocking; the methods only submit tasks to it.
  */
 final class EventHub implements AutoCloseable {
 
     static final int LISTENERS_MAX = 32;
 
-    /** A listener this far behind has stopped reading. */
+    /** A client with more unsent events than this is assumed to have stopped reading and is disconnected. */
     static final int PENDING_MAX = 64;
 
     private static final Logger LOG = LoggerFactory.getLogger(EventHub.class);
     private static final long HEARTBEAT_SECONDS = 10;
 
     private final ScheduledExecutorService thread;
-    private final Set<Listener> listeners = new HashSet<>();
+    private final Set<EventClient> listeners = new HashSet<>();
     private volatile int listening;
-    private Map<String, String> shown = Map.of();
+    private Map<String, String> published = Map.of();
 
     EventHub() {
         ScheduledThreadPoolExecutor one = new ScheduledThreadPoolExecutor(1, work -> {
@@ -47,7 +46,7 @@ final class EventHub implements AutoCloseable {
             return created;
         });
         one.scheduleWithFixedDelay(
-                () -> List.copyOf(listeners).forEach(listener -> listener.tell(": still here\n\n")),
+                () -> List.copyOf(listeners).forEach(listener -> listener.send(": still here\n\n")),
                 HEARTBEAT_SECONDS,
                 HEARTBEAT_SECONDS,
                 TimeUnit.SECONDS);
@@ -58,15 +57,15 @@ final class EventHub implements AutoCloseable {
         return listening;
     }
 
-    /** @param events what holds now, by name; those that differ from the last time are told */
-    void show(Map<String, String> events) {
-        later(() -> {
+    /** Takes the current data by event name, and sends the events that changed since the last call. */
+    void publish(Map<String, String> events) {
+        submit(() -> {
             events.forEach((name, data) -> {
-                if (!data.equals(shown.get(name))) {
-                    List.copyOf(listeners).forEach(listener -> listener.tell(event(name, data)));
+                if (!data.equals(published.get(name))) {
+                    List.copyOf(listeners).forEach(listener -> listener.send(event(name, data)));
                 }
             });
-            shown = new LinkedHashMap<>(events);
+            published = new LinkedHashMap<>(events);
         });
     }
 
@@ -74,9 +73,8 @@ final class EventHub implements AutoCloseable {
         return "event: " + name + "\ndata: " + data + "\n\n";
     }
 
-    /** Answers with events until the caller leaves. */
     void open(Response response, Callback callback) {
-        later(() -> {
+        submit(() -> {
             if (listeners.size() >= LISTENERS_MAX) {
                 response.setStatus(503);
                 response.write(
@@ -86,44 +84,45 @@ final class EventHub implements AutoCloseable {
             response.setStatus(200);
             response.getHeaders().put(HttpHeader.CONTENT_TYPE, "text/event-stream");
             response.getHeaders().put(HttpHeader.CACHE_CONTROL, "no-store");
-            Listener listener = new Listener(response, callback);
+            EventClient listener = new EventClient(response, callback);
             listeners.add(listener);
             listening = listeners.size();
-            listener.tell("retry: 1000\n\n");
-            shown.forEach((name, data) -> listener.tell(event(name, data)));
+            listener.send("retry: 1000\n\n");
+            published.forEach((name, data) -> listener.send(event(name, data)));
         });
     }
 
-    private void later(Runnable work) {
+    private void submit(Runnable work) {
         try {
             thread.execute(work);
         } catch (RejectedExecutionException closed) {
-            LOG.debug("events are not sent any more");
+            LOG.debug("Dropping an event because the event stream has been shut down");
         }
     }
 
     @Override
     public void close() {
-        later(() -> List.copyOf(listeners).forEach(listener -> listener.leave(new IOException("the agent ends"))));
+        submit(() -> List.copyOf(listeners)
+                .forEach(listener -> listener.disconnect(new IOException("the agent is shutting down"))));
         thread.shutdown();
     }
 
-    /** Used by the one thread only. */
-    private final class Listener {
+    /** One connected client. Accessed only by the event thread. */
+    private final class EventClient {
         private final Response response;
         private final Callback callback;
         private final Deque<String> pending = new ArrayDeque<>();
         private boolean writing;
 
-        Listener(Response response, Callback callback) {
+        EventClient(Response response, Callback callback) {
             this.response = response;
             this.callback = callback;
         }
 
-        void tell(String text) {
+        void send(String text) {
             pending.add(text);
             if (pending.size() > PENDING_MAX) {
-                leave(new IOException("the client does not read its events"));
+                disconnect(new IOException("the client has stopped reading the event stream"));
             } else {
                 write();
             }
@@ -140,17 +139,17 @@ final class EventHub implements AutoCloseable {
                     false,
                     ByteBuffer.wrap(all.getBytes(StandardCharsets.UTF_8)),
                     Callback.from(
-                            () -> later(() -> {
+                            () -> submit(() -> {
                                 writing = false;
                                 write();
                             }),
-                            failure -> later(() -> leave(failure))));
+                            failure -> submit(() -> disconnect(failure))));
         }
 
-        private void leave(Throwable why) {
+        private void disconnect(Throwable why) {
             if (listeners.remove(this)) {
                 listening = listeners.size();
-                LOG.debug("closing an event stream: {}", why.toString());
+                LOG.debug("Closing an event stream: {}", why.toString());
                 callback.failed(why);
             }
         }

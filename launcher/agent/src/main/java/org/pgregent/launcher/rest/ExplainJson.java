@@ -5,16 +5,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard;
-import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
-import org.pgregent.launcher.rest.Turnovers.Kind;
-import org.pgregent.launcher.rest.Turnovers.Turnover;
+import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.Kind;
+import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.LeaderChange;
+import org.pgregent.launcher.rest.status.FailsafeStatus;
+import org.pgregent.launcher.rest.status.NodeStatus;
 
-/** Our own document: what this node decided last, why, by which rule and on what, and how it came to that. Pure. */
+/** Builds the response to {@code GET /regent/explain}: the last decision, its inputs and earlier decisions. */
 final class ExplainJson {
 
     private static final double MILLIS = 1000.0;
@@ -23,25 +25,25 @@ final class ExplainJson {
 
     static Map<String, Object> of(
             NodeStatus node,
-            Optional<Pass> pass,
+            Optional<Cycle> pass,
             List<StatusBoard.Change> changes,
-            Map<Kind, Turnover> turnovers,
+            Map<Kind, LeaderChange> turnovers,
             long nowNanos) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("name", node.name().value());
         json.put("state", node.state());
-        json.put("role", node.role().word());
+        json.put("role", node.role().patroniName());
         json.put("leads", node.lock());
         pass.ifPresent(last -> {
             json.put("decision", decision(last));
             json.put("inputs", inputs(last));
-            json.put("candidates", Candidates.of(last));
+            json.put("candidates", CandidatesJson.of(last));
             json.put(
                     "lease_remaining_seconds",
                     last.node().lease().writeRight().leftAt(nowNanos).toMillis() / MILLIS);
-            last.cluster().trouble().ifPresent(trouble -> json.put("store_trouble", trouble));
-            last.node().postgres().trouble().ifPresent(trouble -> json.put("postgres_trouble", trouble));
-            last.node().lease().trouble().ifPresent(trouble -> json.put("lease_trouble", trouble));
+            last.cluster().error().ifPresent(trouble -> json.put("store_trouble", trouble));
+            last.node().postgres().error().ifPresent(trouble -> json.put("postgres_trouble", trouble));
+            last.node().lease().error().ifPresent(trouble -> json.put("lease_trouble", trouble));
             last.node()
                     .runningTask()
                     .ifPresent(task -> json.put("task", task.kind().name()));
@@ -54,7 +56,7 @@ final class ExplainJson {
                 json.put("failsafe", FailsafeStatus.explained(last, nowNanos));
             }
         });
-        turnovers.forEach((kind, turnover) -> json.put("last_" + kind.word(), turnover(turnover)));
+        turnovers.forEach((kind, turnover) -> json.put("last_" + kind.word(), leaderChange(turnover)));
         json.put("changes", changes(changes));
         return json;
     }
@@ -70,11 +72,11 @@ final class ExplainJson {
                                 .noneMatch(sender -> sender.name().equalsIgnoreCase(name)))
                         .toList());
         json.put("clients_refused", state.clientsHeld());
-        json.put("fresh_copy", state.freshCopy());
+        json.put("fresh_copy", state.newClone());
         return json;
     }
 
-    private static Map<String, Object> decision(Pass pass) {
+    private static Map<String, Object> decision(Cycle pass) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("action", pass.decision().action().getClass().getSimpleName());
         json.put("because", pass.decision().because());
@@ -84,8 +86,7 @@ final class ExplainJson {
         return json;
     }
 
-    /** In short: what most decisions hang on. */
-    private static Map<String, Object> inputs(Pass pass) {
+    private static Map<String, Object> inputs(Cycle pass) {
         PostgresView postgres = pass.node().postgres();
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("store_answers", pass.cluster().reachable());
@@ -108,7 +109,7 @@ final class ExplainJson {
         return json;
     }
 
-    private static Map<String, Object> turnover(Turnover turnover) {
+    private static Map<String, Object> leaderChange(LeaderChange turnover) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("from", turnover.from());
         json.put("to", turnover.to());
@@ -120,7 +121,6 @@ final class ExplainJson {
         return json;
     }
 
-    /** Oldest first. */
     static List<Map<String, Object>> changes(List<StatusBoard.Change> changes) {
         return changes.stream().map(ExplainJson::change).toList();
     }

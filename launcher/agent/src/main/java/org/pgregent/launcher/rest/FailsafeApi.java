@@ -4,51 +4,54 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.TreeMap;
-import org.pgregent.core.agent.Acceptances;
+import org.pgregent.core.agent.FailsafeResponder;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
-/** Answers {@code POST /failsafe}. Safe for use by many threads. */
-final class FailsafeApi {
+/** Handles {@code POST /failsafe}. Thread-safe. */
+public final class FailsafeApi {
 
-    static final String ACCEPTED = "Accepted";
+    public static final String ACCEPTED = "Accepted";
 
-    /** Our own header: for how many seconds the member that answers is bound. */
-    static final String BINDS = "Regent-Ttl";
+    /** This header holds the number of seconds for which the responding member will not try to become leader. */
+    public static final String TTL_HEADER = "Regent-Ttl";
 
-    /** Our own header: the member that answers. An address may have been copied, or given to another machine. */
-    static final String MEMBER = "Regent-Member";
+    /** The header with the responder's name, so that the primary can check that the intended member answered. */
+    public static final String MEMBER_HEADER = "Regent-Member";
 
     private FailsafeApi() {}
 
-    static String member(String scope, String name) {
+    public static String member(String scope, String name) {
         return URLEncoder.encode(scope + "/" + name, StandardCharsets.UTF_8);
     }
 
-    /** The addresses in the request are not used: a replica would send its replication password there. */
-    static Reply answer(NodeDesk desk, Map<String, Object> body) {
-        if (!desk.failsafeMode()) {
+    /**
+     * Answers a primary's failsafe request. The URLs in the request are ignored, because a standby that followed a
+     * forged URL would send its replication password there.
+     */
+    static Reply answer(NodeOperations node, Map<String, Object> body) {
+        if (!node.failsafeMode()) {
             return modeOff();
         }
         if (!(body.get("name") instanceof String name) || name.isEmpty() || name.contains("/")) {
             return Reply.page(400, "Bad Request");
         }
-        Acceptances.Answer answer = desk.accept(new NodeName(name), slots(body));
+        FailsafeResponder.Answer answer = node.accept(new NodeName(name), slots(body));
         return switch (answer.outcome()) {
             case ACCEPTED ->
                 Reply.text(200, ACCEPTED)
                         .with(Map.of(
                                 "lsn",
-                                Long.toString(desk.position().bytes()),
-                                MEMBER,
-                                desk.member(),
-                                BINDS,
+                                Long.toString(node.position().bytes()),
+                                MEMBER_HEADER,
+                                node.member(),
+                                TTL_HEADER,
                                 Long.toString(answer.binds().toSeconds())));
             case MODE_OFF -> modeOff();
             case LEADS -> Reply.text(500, "Running as a leader");
-            case UNKNOWN_CALLER -> Reply.text(403, "name is not that of another member of this cluster");
-            case NOT_NOTED -> Reply.text(503, "the acceptance cannot be written to this node's state folder");
+            case UNKNOWN_CALLER -> Reply.text(403, "the name in the request is not another member of this cluster");
+            case NOT_NOTED -> Reply.text(503, "could not record the failsafe request in this node's state directory");
         };
     }
 

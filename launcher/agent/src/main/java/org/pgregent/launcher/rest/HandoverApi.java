@@ -24,15 +24,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Switchover and failover over REST: the checks in Patroni's order, then the order itself, then the wait for what comes of
- * it. The agents do all the rest, and check again. Safe for use by many threads; a call may take as long as a switchover.
+ * Validates a switchover or failover request in Patroni's order, writes the /failover key and waits for the agents to
+ * validate and execute it. Thread-safe; a call may block for the whole switchover.
  */
 public final class HandoverApi {
 
     private static final Logger LOG = LoggerFactory.getLogger(HandoverApi.class);
     private static final Duration POLL = Duration.ofSeconds(1);
 
-    /** Why a request is not taken. */
     private static final class Refused extends Exception {
         private static final long serialVersionUID = 1L;
         private final int status;
@@ -43,7 +42,6 @@ public final class HandoverApi {
         }
     }
 
-    /** What the wording depends on. */
     private enum Kind {
         SWITCHOVER("switchover", "Switchover", "switched over", "Switched over"),
         FAILOVER("failover", "Failover", "failed over", "Failed over");
@@ -61,24 +59,19 @@ public final class HandoverApi {
         }
     }
 
-    private final OperatorDesk desk;
+    private final ClusterOperations operations;
     private final Duration shortestTtl;
 
-    /** @param shortestTtl as this node's configuration allows it */
-    HandoverApi(OperatorDesk desk, Duration shortestTtl) {
-        this.desk = desk;
+    HandoverApi(ClusterOperations operations, Duration shortestTtl) {
+        this.operations = operations;
         this.shortestTtl = shortestTtl;
     }
 
-    public static HandoverApi over(StoreDesk desk, Duration shortestTtl) {
-        return new HandoverApi(desk, shortestTtl);
+    public static HandoverApi over(DcsClusterOperations operations, Duration shortestTtl) {
+        return new HandoverApi(operations, shortestTtl);
     }
 
-    /**
-     * @param path {@code switchover} or {@code failover}
-     * @param body a JSON object
-     */
-    Reply order(String path, Map<String, Object> body) throws InterruptedException {
+    Reply submit(String path, Map<String, Object> body) throws InterruptedException {
         Kind kind = path.equals("failover") ? Kind.FAILOVER : Kind.SWITCHOVER;
         Optional<String> leader = text(body, "leader");
         Optional<String> candidate = text(body, "candidate").or(() -> text(body, "member"));
@@ -89,21 +82,22 @@ public final class HandoverApi {
                 printable(leader.orElse("None")),
                 printable(candidate.orElse("None")),
                 printable(scheduled.orElse("None")));
-        Optional<ClusterView> cluster = desk.read();
+        Optional<ClusterView> cluster = operations.read();
         if (cluster.isEmpty()) {
-            return Reply.text(503, "the store did not answer");
+            return Reply.text(503, "the DCS did not answer");
         }
         try {
-            return order(kind, new FailoverRequest(leader, candidate, scheduled), cluster.get());
+            return submit(kind, new FailoverRequest(leader, candidate, scheduled), cluster.get());
         } catch (Refused refused) {
             return Reply.text(refused.status, String.valueOf(refused.getMessage()));
         }
     }
 
-    private Reply order(Kind asked, FailoverRequest request, ClusterView cluster) throws Refused, InterruptedException {
+    private Reply submit(Kind asked, FailoverRequest request, ClusterView cluster)
+            throws Refused, InterruptedException {
         Settings settings =
                 Settings.from(cluster.config().map(Versioned::value).orElse(new DynamicConfig(Map.of())), shortestTtl);
-        Optional<String> at = checkForm(asked, request, settings.paused());
+        Optional<String> at = checkRequest(asked, request, settings.paused());
         Kind kind = asked;
         if (kind == Kind.FAILOVER && request.leader().isPresent()) {
             LOG.warn("received failover request with leader specified - performing switchover instead");
@@ -117,9 +111,9 @@ public final class HandoverApi {
             checkCluster(kind, request, cluster);
         }
         FailoverRequest order = new FailoverRequest(request.leader(), request.candidate(), at);
-        Instant requested = desk.wall();
-        refuseIf(!desk.order(order), 503, "failed to write failover key into DCS");
-        desk.wake();
+        Instant requested = operations.wall();
+        refuseIf(!operations.writeFailoverRequest(order), 503, "failed to write failover key into DCS");
+        operations.wake();
         return at.isPresent()
                 ? Reply.text(202, "Switchover scheduled")
                 : await(kind, order, requested, cluster, settings);
@@ -131,8 +125,8 @@ public final class HandoverApi {
         }
     }
 
-    /** What can be told from the request alone. Returns the time as it goes into the store, if there is one. */
-    private Optional<String> checkForm(Kind kind, FailoverRequest request, boolean paused) throws Refused {
+    /** Validates the request's fields. Returns the scheduled time, if any, in the format written to the DCS. */
+    private Optional<String> checkRequest(Kind kind, FailoverRequest request, boolean paused) throws Refused {
         boolean scheduled = request.scheduledAt().isPresent();
         refuseIf(
                 kind == Kind.FAILOVER && request.candidate().isEmpty(),
@@ -153,14 +147,13 @@ public final class HandoverApi {
     }
 
     private String time(String text) throws Refused {
-        Optional<Reply> bad = TimeCheck.refusal(text, "switchover", desk.wall());
+        Optional<Reply> bad = ScheduleValidator.refusal(text, "switchover", operations.wall());
         if (bad.isPresent()) {
             throw new Refused(bad.get().status(), bad.get().body());
         }
         return ScheduledTime.parse(text).orElseThrow().iso();
     }
 
-    /** What would refuse a request that is to be done at once. */
     private void checkCluster(Kind kind, FailoverRequest request, ClusterView cluster) throws Refused {
         refuseIf(
                 request.leader().isPresent() && !request.leader().equals(leader(cluster)),
@@ -198,7 +191,8 @@ public final class HandoverApi {
                 request.candidate().isEmpty() && eligible.isEmpty(),
                 412,
                 notPossible + "cluster does not have members except leader");
-        boolean good = !eligible.isEmpty() && desk.ask(eligible).stream().anyMatch(HandoverApi::isGood);
+        boolean good = !eligible.isEmpty()
+                && operations.queryMembers(eligible).stream().anyMatch(HandoverApi::isGood);
         refuseIf(!good, 412, notPossible + "no good candidates have been found");
     }
 
@@ -207,20 +201,20 @@ public final class HandoverApi {
     }
 
     private static boolean isGood(PeerAnswer answer) {
-        return Eligibility.unavailable(Candidate.of(answer)).isEmpty();
+        return Eligibility.checkAvailability(Candidate.of(answer)).isEmpty();
     }
 
     private static Optional<String> leader(ClusterView cluster) {
         return cluster.leader().map(leader -> leader.name().value());
     }
 
-    /** The agents' work, seen from outside. */
+    /** Polls the DCS until the leader changes, the request is dropped or the wait times out, and reports the result. */
     private Reply await(Kind kind, FailoverRequest order, Instant requested, ClusterView before, Settings settings)
             throws InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
         for (long second = 0; second < seconds; second++) {
-            desk.pause(POLL);
-            Optional<ClusterView> now = desk.read();
+            operations.sleep(POLL);
+            Optional<ClusterView> now = operations.read();
             Optional<String> leader = now.flatMap(HandoverApi::leader);
             if (leader.isPresent() && !leader.equals(leader(before))) {
                 boolean asAsked = order.candidate().map(leader.get()::equals).orElse(true);
@@ -241,7 +235,8 @@ public final class HandoverApi {
                 return Reply.text(
                         503,
                         kind.title + " failed"
-                                + desk.refusalSince(requested)
+                                + operations
+                                        .refusalSince(requested)
                                         .map(why -> ": " + why)
                                         .orElse(""));
             }
@@ -252,21 +247,22 @@ public final class HandoverApi {
                         .formatted(kind.title, seconds));
     }
 
-    /** Takes a scheduled switchover back. */
     Reply cancel() {
-        Optional<ClusterView> cluster = desk.read();
+        Optional<ClusterView> cluster = operations.read();
         if (cluster.isEmpty()) {
-            return Reply.text(503, "the store did not answer");
+            return Reply.text(503, "the DCS did not answer");
         }
         Optional<Versioned<FailoverRequest>> scheduled =
                 cluster.get().failover().filter(r -> r.value().scheduledAt().isPresent());
         if (scheduled.isEmpty()) {
             return Reply.text(404, "no switchover is scheduled");
         }
-        return switch (desk.cancel(scheduled.get().version())) {
+        return switch (operations.cancel(scheduled.get().version())) {
             case WRITTEN -> Reply.text(200, "scheduled switchover deleted");
             case CHANGED_MEANWHILE ->
-                Reply.text(409, "the scheduled switchover was changed or done meanwhile and is left as it is now");
+                Reply.text(
+                        409,
+                        "the scheduled switchover was not deleted because it was modified or executed concurrently");
             case FAILED -> Reply.text(503, "failed to write failover key into DCS");
         };
     }
@@ -275,7 +271,7 @@ public final class HandoverApi {
         return Optional.ofNullable(fields.get(key)).map(Object::toString).filter(value -> !value.isEmpty());
     }
 
-    /** As it goes into a line of the log: one line, whatever was sent. */
+    /** Sanitizes client input for logging: replaces control characters and truncates it to 100 characters. */
     static String printable(Object value) {
         String text = value.toString().replaceAll("\\p{Cntrl}", "?");
         return text.length() > 100 ? text.substring(0, 100) + "…" : text;

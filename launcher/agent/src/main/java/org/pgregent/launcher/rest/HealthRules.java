@@ -7,12 +7,11 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Tags;
+import org.pgregent.launcher.rest.status.NodeStatus;
 
 /**
- * Which health check is answered with 200, which with 503. Pure.
- *
- * <p>A path is matched by what it contains, the first match counts; load balancers in the field rely on it. Standby clusters
- * come with a later version: no node is a standby leader here.
+ * Decides whether a health check returns 200 or 503. The path is matched by substring, in a fixed order, because
+ * existing load balancer configurations rely on that. /standby-leader always returns 503 (not supported).
  */
 final class HealthRules {
 
@@ -61,9 +60,9 @@ final class HealthRules {
         };
     }
 
-    /** The role is not asked: who leads and is still being promoted already takes the clients. */
+    /** Returns whether this node holds the leader key, even if PostgreSQL is still being promoted. */
     private static boolean isLeader(NodeStatus node) {
-        if (!node.storeFresh() && node.paused()) {
+        if (!node.dcsFresh() && node.paused()) {
             return node.role() == Role.PRIMARY;
         }
         return node.lock();
@@ -106,14 +105,14 @@ final class HealthRules {
         return code(node.alive());
     }
 
-    /** Whether a rolling update may go on to the next node: this one leads, or streams close behind. */
+    /** Returns 200 if this node is the leader or streams with little lag, so that a rolling update may continue. */
     static int readiness(Map<String, String> query, NodeStatus node) {
         if (node.lock()) {
             return OK;
         }
         boolean streams = node.isRunning() && node.postgres().isStreaming();
         boolean leaderKnown =
-                node.storeFresh() || node.postgres().wal().latestEnd().isPresent();
+                node.dcsFresh() || node.postgres().wal().latestEnd().isPresent();
         if (streams && !leaderKnown && node.failsafe().active()) {
             return OK;
         }

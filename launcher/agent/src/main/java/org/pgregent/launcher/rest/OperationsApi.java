@@ -5,9 +5,9 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import org.pgregent.core.agent.OrderBoard.Answer;
+import org.pgregent.core.agent.PendingRequests.Answer;
 import org.pgregent.core.model.Conversions;
-import org.pgregent.core.model.NodeOrder;
+import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.ScheduledTime;
 import org.pgregent.launcher.rest.RestApi.Reply;
@@ -15,35 +15,34 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Restart, reload and reinitialise of this very node. What is wrong with the request itself is said here; all else is for the
- * agent's rules to decide. Safe for use by many threads; a restart is answered when it has ended.
+ * Handles restart, reload and reinitialize requests for this node. This class only validates the request; the agent's
+ * rules decide whether to execute it. Thread-safe; an immediate restart blocks until it has finished.
  */
 public final class OperationsApi {
 
     private static final Logger LOG = LoggerFactory.getLogger(OperationsApi.class);
     private static final Set<String> ROLES = Set.of("primary", "standby_leader", "replica");
 
-    /** What a pass of the agent may take, many times over. */
-    private static final Duration SOON = Duration.ofMinutes(1);
+    /** How long a REST request waits for the HA cycle to accept or reject it; far longer than a normal cycle. */
+    private static final Duration ANSWER_TIMEOUT = Duration.ofMinutes(1);
 
-    /** A stop that hangs, the wait for the lease, and what a checkpoint takes. */
-    private static final Duration BESIDE_THE_START = Duration.ofMinutes(15);
+    /** Added to the start timeout when waiting for a restart, to allow for delays such as a slow checkpoint. */
+    private static final Duration RESTART_MARGIN = Duration.ofMinutes(15);
 
-    private final NodeDesk desk;
+    private final NodeOperations node;
 
-    OperationsApi(NodeDesk desk) {
-        this.desk = desk;
+    OperationsApi(NodeOperations node) {
+        this.node = node;
     }
 
-    public static OperationsApi over(AgentDesk desk) {
-        return new OperationsApi(desk);
+    public static OperationsApi over(AgentNodeOperations node) {
+        return new OperationsApi(node);
     }
 
     Reply failsafe(Map<String, Object> body) {
-        return FailsafeApi.answer(desk, body);
+        return FailsafeApi.answer(node, body);
     }
 
-    /** Now, or at a time. */
     Reply restart(Map<String, Object> body) throws InterruptedException {
         for (Map.Entry<String, Object> field : body.entrySet()) {
             Optional<Reply> refusal = refusal(field.getKey(), String.valueOf(field.getValue()));
@@ -57,18 +56,18 @@ public final class OperationsApi {
         LOG.info("received restart request: {}", HandoverApi.printable(body));
         if (schedule != null) {
             String at = ScheduledTime.parse(schedule.toString()).orElseThrow().iso();
-            return reply(desk.ask(new NodeOrder.PlanRestart(at, request), SOON), 202, 409);
+            return reply(node.submit(new NodeRequest.PlanRestart(at, request), ANSWER_TIMEOUT), 202, 409);
         }
-        Duration patience = request.timeout().orElse(desk.startTimeout()).plus(BESIDE_THE_START);
-        return reply(desk.ask(new NodeOrder.Restart(request), patience), 200, 503);
+        Duration timeout = request.timeout().orElse(node.startTimeout()).plus(RESTART_MARGIN);
+        return reply(node.submit(new NodeRequest.Restart(request), timeout), 200, 503);
     }
 
     private Optional<Reply> refusal(String key, String value) {
         return switch (key) {
             case "schedule" ->
-                desk.paused()
+                node.paused()
                         ? Optional.of(Reply.text(500, "Can't schedule restart in the paused state"))
-                        : TimeCheck.refusal(value, "restart", desk.wall());
+                        : ScheduleValidator.refusal(value, "restart", node.wall());
             case "role" ->
                 ROLES.contains(value)
                         ? Optional.empty()
@@ -99,32 +98,30 @@ public final class OperationsApi {
         return Optional.of(Reply.text(400, text));
     }
 
-    /** Takes a planned restart back. */
     Reply cancelRestart() throws InterruptedException {
-        return reply(desk.ask(new NodeOrder.CancelRestart(), SOON), 200, 404);
+        return reply(node.submit(new NodeRequest.CancelRestart(), ANSWER_TIMEOUT), 200, 404);
     }
 
-    /** Answers when it has begun. */
+    /** Requests a reinit and replies as soon as it has started. */
     Reply reinitialize(Map<String, Object> body) throws InterruptedException {
-        NodeOrder.Reinitialize order = new NodeOrder.Reinitialize(flag(body, "force"), flag(body, "from_leader"));
-        // Other fields may hold anything, such as a password.
+        NodeRequest.Reinitialize order = new NodeRequest.Reinitialize(flag(body, "force"), flag(body, "from_leader"));
+        // Log only the parsed flags, because other fields of the body could contain a password.
         LOG.info("received reinitialize request: {}", order);
-        return reply(desk.ask(order, SOON), 200, 503);
+        return reply(node.submit(order, ANSWER_TIMEOUT), 200, 503);
     }
 
     private static boolean flag(Map<String, Object> body, String key) {
         return Optional.ofNullable(body.get(key)).flatMap(Conversions::bool).orElse(false);
     }
 
-    /** As SIGHUP does. */
     Reply reload() {
-        desk.reload();
+        node.reload();
         return Reply.text(202, "reload scheduled");
     }
 
     private static Reply reply(Optional<Answer> answer, int done, int refused) {
         return answer.map(a -> Reply.text(a.done() ? done : refused, a.text()))
                 .orElseGet(() -> Reply.text(
-                        503, "the agent has not answered yet; the operation may be in progress: look at /patroni"));
+                        503, "the agent has not answered yet; the operation may be in progress, check GET /patroni"));
     }
 }

@@ -6,7 +6,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
-import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
@@ -17,15 +17,16 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.config.RestConfig.ClientCertificates;
+import org.pgregent.launcher.rest.metrics.Meters;
+import org.pgregent.launcher.rest.status.NodeStatus;
 
-/** What each request is answered with; knows nothing of the HTTP server. Safe for use by many threads. */
+/** Maps REST requests to replies, independently of the HTTP server. Thread-safe. */
 public final class RestApi {
 
     private static final String JSON = "application/json";
     private static final String TEXT = "text/html";
     private static final String PAGE = "text/html;charset=utf-8";
 
-    /** @param type empty when there is no body */
     record Reply(int status, String type, String body, Map<String, String> headers) {
 
         Reply(int status, String type, String body) {
@@ -44,7 +45,6 @@ public final class RestApi {
             return new Reply(status, TEXT, text);
         }
 
-        /** What is wrong with the request itself, for people. */
         static Reply page(int status, String reason) {
             return page(status, reason, "");
         }
@@ -58,7 +58,7 @@ public final class RestApi {
                             + explanation + "</body></html>");
         }
 
-        /** The command line client looks for the explanation. */
+        /** Creates the 501 reply. Do not change its text: the command-line client searches the body for it. */
         static Reply unsupported(String method) {
             String word = method.chars().allMatch(Character::isLetter) ? method : "?";
             return page(501, "Unsupported method ('" + word + "')", "<p>Server does not support this operation</p>");
@@ -80,11 +80,11 @@ public final class RestApi {
     private final Dcs dcs;
     private final Clock clock;
     private final ClusterLayout layout;
-    private final FreshLook postgres;
+    private final CachedPostgresStatus postgres;
     private final long startedNanos;
-    private final Access access;
+    private final AccessControl access;
     private final ChangeApi changes;
-    private final OwnApi own;
+    private final RegentApi regentApi;
     private volatile ClusterView lastRead = ClusterView.UNKNOWN;
 
     public RestApi(
@@ -98,8 +98,8 @@ public final class RestApi {
             OperationsApi operations,
             Meters meters,
             RestConfig config) {
-        this.access = new Access(board::cluster, config.rights(), clientCertificates(config));
-        this.own = new OwnApi(
+        this.access = new AccessControl(board::cluster, config.accessRules(), clientCertificates(config));
+        this.regentApi = new RegentApi(
                 local.name(),
                 board,
                 clock,
@@ -112,7 +112,7 @@ public final class RestApi {
         this.dcs = dcs;
         this.clock = clock;
         this.layout = new ClusterLayout(local.basePath());
-        this.postgres = new FreshLook(postgres, board, clock);
+        this.postgres = new CachedPostgresStatus(postgres, board, clock);
         this.startedNanos = clock.monotonicNanos();
     }
 
@@ -120,43 +120,40 @@ public final class RestApi {
         return config.tls().map(RestConfig.Tls::clients).orElse(ClientCertificates.NONE);
     }
 
-    /** From the next request on. */
     void reconfigure(RestConfig config) {
-        access.reconfigure(config.rights(), clientCertificates(config));
+        access.reconfigure(config.accessRules(), clientCertificates(config));
     }
 
     ChangeApi changes() {
         return changes;
     }
 
-    /** After a change by a request the next answer shows it. */
-    void lookAnew() {
+    /** Discards the cached cluster state, so that the next reply reflects a change made by a request. */
+    void invalidateClusterCache() {
         lastRead = ClusterView.UNKNOWN;
     }
 
-    OwnApi own() {
-        return own;
+    RegentApi regentApi() {
+        return regentApi;
     }
 
-    /** @param query first value of each key, without blank ones */
     Reply answer(String method, String path, Map<String, String> query, Caller caller) {
         return switch (method) {
             case "GET" -> get(path, query, caller);
-            // Only the health check is run for these, whatever the path.
+            // HEAD and OPTIONS are always treated as health checks, whatever the path.
             case "HEAD", "OPTIONS" -> Reply.bare(HealthRules.status(path, query, status()));
             default -> Reply.unsupported(method);
         };
     }
 
-    /** The first part of a path. */
-    static String firstOf(String path) {
+    static String firstSegment(String path) {
         return path.split("/", -1).length > 1 ? path.split("/", -1)[1] : "";
     }
 
     private Reply get(String path, Map<String, String> query, Caller caller) {
-        String first = firstOf(path);
+        String first = firstSegment(path);
         if (first.equals("liveness")) {
-            // Whether this program lives is not for PostgreSQL to tell, which may hang.
+            // Use the status from the last HA cycle: the agent's liveness must not depend on a query that may hang.
             PostgresView seen = board.last()
                     .map(pass -> pass.node().postgres())
                     .orElse(PostgresView.of(PostgresView.DataDir.EMPTY, PostgresView.Process.STOPPED));
@@ -167,25 +164,26 @@ public final class RestApi {
         }
         return switch (first) {
             case "patroni" ->
-                Reply.json(200, StatusJson.of(status(board.last(), postgres.lookForAVote()), Backlog.now()));
+                Reply.json(200, StatusJson.of(status(board.last(), postgres.getForElection()), LogBacklog.now()));
             case "cluster" ->
                 cluster()
                         .map(view -> Reply.json(200, ClusterJson.of(view, local.scope())))
-                        .orElseGet(RestApi::noStore);
+                        .orElseGet(RestApi::dcsUnavailable);
             case "history" ->
-                latest().map(view -> Reply.json(200, ClusterJson.history(view))).orElseGet(RestApi::noStore);
-            case "config" -> latest().map(RestApi::config).orElseGet(RestApi::noStore);
+                latest().map(view -> Reply.json(200, ClusterJson.history(view))).orElseGet(RestApi::dcsUnavailable);
+            case "config" -> latest().map(RestApi::config).orElseGet(RestApi::dcsUnavailable);
             case "failsafe" ->
                 latest().flatMap(ClusterView::failsafe)
                         .map(key -> key.value().apiUrls())
                         .filter(members -> !members.isEmpty())
                         .map(members -> Reply.json(200, members))
-                        .orElseGet(() -> Reply.text(502, "the failsafe key is not there, for failsafe_mode is not on"));
-            case "metrics" -> new Reply(200, "text/plain", own.metrics(status()));
-            case "regent" -> own.answer(path, caller, this::status);
+                        .orElseGet(() -> Reply.text(
+                                502, "the /failsafe key does not exist because failsafe_mode is not enabled"));
+            case "metrics" -> new Reply(200, "text/plain", regentApi.metrics(status()));
+            case "regent" -> regentApi.answer(path, caller, this::status);
             default -> {
                 NodeStatus node = status();
-                yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, Backlog.now()));
+                yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, LogBacklog.now()));
             }
         };
     }
@@ -195,22 +193,22 @@ public final class RestApi {
                 .map(config -> config.value().document())
                 .filter(document -> !document.isEmpty())
                 .map(document -> Reply.json(200, document))
-                .orElseGet(() -> Reply.text(502, "the cluster has no configuration yet"));
+                .orElseGet(() -> Reply.text(502, "the DCS has no dynamic configuration yet"));
     }
 
-    private static Reply noStore() {
-        return Reply.text(503, "the store did not answer");
+    private static Reply dcsUnavailable() {
+        return Reply.text(503, "the DCS did not answer");
     }
 
     private NodeStatus status() {
-        return status(board.last(), postgres.look());
+        return status(board.last(), postgres.get());
     }
 
-    private NodeStatus status(Optional<Pass> pass, PostgresView seen) {
+    private NodeStatus status(Optional<Cycle> pass, PostgresView seen) {
         return NodeStatus.of(local, pass, seen, clock.monotonicNanos(), clock.wall(), startedNanos);
     }
 
-    /** As it is now, or was less than a second ago: to ZooKeeper each read costs as much as a write. */
+    /** Reads the cluster state from the DCS. The result is cached for one second to limit the load on the DCS. */
     private Optional<ClusterView> cluster() {
         try {
             long before = clock.monotonicNanos();
@@ -225,9 +223,9 @@ public final class RestApi {
         }
     }
 
-    /** As it is now, or was when last seen: configuration and history change rarely. */
+    /** Reads the cluster state, or falls back to the last known one, since configuration and history rarely change. */
     private Optional<ClusterView> latest() {
-        return cluster().or(() -> board.last().map(Pass::cluster).filter(view -> view.readNanos() != 0));
+        return cluster().or(() -> board.last().map(Cycle::cluster).filter(view -> view.readNanos() != 0));
     }
 
     static Map<String, String> query(String raw) {

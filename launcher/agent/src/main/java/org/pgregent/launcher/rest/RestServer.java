@@ -13,17 +13,17 @@ import org.pgregent.launcher.config.RestConfig;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The HTTP server around {@link RestApi}. May be used from any thread. */
+/** The Jetty server that serves {@link RestApi}. Thread-safe. */
 public final class RestServer implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(RestServer.class);
 
-    /** What Jetty itself needs beside the threads that answer. */
+    /** The number of threads that Jetty needs in addition to those that handle requests. */
     private static final int SERVER_THREADS = 3;
 
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(30);
 
-    /** How long to wait for a port that another program may have, or that was ours until now. */
+    /** How long to retry binding a busy port. The longer RELEASE_OURS is for a port this server just closed. */
     private static final Duration RELEASE = Duration.ofSeconds(1);
 
     private static final Duration RELEASE_OURS = Duration.ofSeconds(30);
@@ -32,28 +32,26 @@ public final class RestServer implements AutoCloseable {
     private final Server server;
     private final RestApi api;
     private final ApiHandler handler;
-    private final SlowRequests slow;
+    private final RequestReadTimeout slow;
     private final ScheduledExecutorService clock;
-    private Listener listener;
+    private RestListener listener;
 
-    /** @throws IOException naming the address or the file, if it cannot be used */
     public static RestServer start(RestConfig config, RestApi api) throws IOException {
-        return start(config, api, PATIENCE);
+        return start(config, api, READ_TIMEOUT);
     }
 
-    /** @param patience how long a request may take to arrive */
-    static RestServer start(RestConfig config, RestApi api, Duration patience) throws IOException {
-        return start(config, new RestServer(config, api, patience));
+    static RestServer start(RestConfig config, RestApi api, Duration readTimeout) throws IOException {
+        return start(config, new RestServer(config, api, readTimeout));
     }
 
-    /** Answers only {@code POST /failsafe} until {@link #serveAll}, because the agent knows nothing about the cluster yet. */
+    /** Starts a server that answers only {@code POST /failsafe} until the DCS is reached ({@link #serveAll}). */
     public static RestServer startForFailsafe(RestConfig config, RestApi api) throws IOException {
-        RestServer rest = new RestServer(config, api, PATIENCE);
+        RestServer rest = new RestServer(config, api, READ_TIMEOUT);
         rest.handler.answerOnlyFailsafe(true);
         return start(config, rest);
     }
 
-    /** Frees the address until {@link #serveAll}. */
+    /** Closes the listening socket until {@link #serveAll} is called. */
     public synchronized void stopListening() {
         listener.close();
     }
@@ -71,13 +69,11 @@ public final class RestServer implements AutoCloseable {
             return rest;
         } catch (Exception e) {
             rest.close();
-            throw e instanceof IOException known
-                    ? known
-                    : new IOException("the REST interface does not start: " + e, e);
+            throw e instanceof IOException known ? known : new IOException("could not start the REST API: " + e, e);
         }
     }
 
-    private RestServer(RestConfig config, RestApi api, Duration patience) throws IOException {
+    private RestServer(RestConfig config, RestApi api, Duration readTimeout) throws IOException {
         this.api = api;
         QueuedThreadPool threads = new QueuedThreadPool(config.threads() + SERVER_THREADS, 1, 30_000, 0, null, null);
         threads.setName("rest");
@@ -89,32 +85,30 @@ public final class RestServer implements AutoCloseable {
         errors.setShowCauses(false);
         errors.setShowOrigin(false);
         server.setErrorHandler(errors);
-        slow = new SlowRequests(patience);
+        slow = new RequestReadTimeout(readTimeout);
         handler = new ApiHandler(api, config, slow);
         server.setHandler(handler);
-        listener = new Listener(server, config, slow);
+        listener = new RestListener(server, config, slow);
         clock = new ScheduledThreadPoolExecutor(1, work -> {
             Thread thread = new Thread(work, "rest-clock");
             thread.setDaemon(true);
             return thread;
         });
-        long every = Math.max(1, patience.toMillis() / 10);
-        clock.scheduleWithFixedDelay(slow::end, every, every, TimeUnit.MILLISECONDS);
+        long every = Math.max(1, readTimeout.toMillis() / 10);
+        clock.scheduleWithFixedDelay(slow::closeExpired, every, every, TimeUnit.MILLISECONDS);
     }
 
     /**
-     * Takes over what may change while the server runs. Another address, and what belongs to TLS, make it listen anew, which ends
-     * the connections there are.
-     *
-     * @return false if that is not possible: then all stays as it was, with an error in the log
+     * Applies the configuration, or logs an error, keeps the previous one and returns false. A new address or new TLS
+     * settings reopen the socket, which closes existing connections.
      */
     public synchronized boolean reconfigure(RestConfig config) {
         try {
             if (!listener.serves(config)) {
-                listen(new Listener(server, config, slow));
+                listen(new RestListener(server, config, slow));
             }
         } catch (IOException e) {
-            LOG.error("the REST interface stays as it was: {}", e.getMessage());
+            LOG.error("Keeping the previous REST API configuration: {}", e.getMessage());
             return false;
         }
         api.reconfigure(config);
@@ -122,13 +116,13 @@ public final class RestServer implements AutoCloseable {
         return true;
     }
 
-    /** Both may want the same port, so the old one goes first. */
-    private void listen(Listener next) throws IOException {
-        Listener before = listener;
+    /** Replaces the listener. The old one is closed first, because both may use the same port. */
+    private void listen(RestListener next) throws IOException {
+        RestListener before = listener;
         int ours = before.port();
         before.close();
         try {
-            openAfterClose(next, next.wants(ours) ? RELEASE_OURS : RELEASE);
+            openAfterClose(next, next.usesPort(ours) ? RELEASE_OURS : RELEASE);
             listener = next;
         } catch (IOException e) {
             openAfterClose(before, RELEASE_OURS);
@@ -136,15 +130,15 @@ public final class RestServer implements AutoCloseable {
         }
     }
 
-    /** A port stays taken until the thread that waited there for clients has noticed the close. */
-    private static void openAfterClose(Listener next, Duration release) throws IOException {
+    /** Opens the listener with retries, because a closed port stays bound until its acceptor thread has woken up. */
+    private static void openAfterClose(RestListener next, Duration release) throws IOException {
         long end = System.nanoTime() + release.toNanos();
         while (true) {
             try {
                 next.open();
                 return;
             } catch (IOException taken) {
-                // An address that this machine does not have will not come by waiting.
+                // Retry only "address in use". Other errors, such as a non-local address, are permanent.
                 boolean mayBeFreeSoon = String.valueOf(taken.getMessage()).contains("in use");
                 if (!mayBeFreeSoon || System.nanoTime() - end > 0) {
                     throw taken;
@@ -158,17 +152,16 @@ public final class RestServer implements AutoCloseable {
         return listener.port();
     }
 
-    /** Answers no requests any more. */
     @Override
     public synchronized void close() {
         clock.shutdownNow();
         handler.close();
-        api.own().events().close();
+        api.regentApi().events().close();
         listener.close();
         try {
             server.stop();
         } catch (Exception e) {
-            LOG.warn("the REST interface did not stop cleanly: {}", e.toString());
+            LOG.warn("The REST API server did not stop cleanly: {}", e.toString());
         }
     }
 }

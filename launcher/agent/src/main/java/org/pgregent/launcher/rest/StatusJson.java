@@ -12,11 +12,13 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.status.NodeStatus;
+import org.pgregent.launcher.rest.status.SyncStatus;
 
-/** The document about this node, its fields in the order others send them. Pure. */
+/** Builds the node status JSON of {@code GET /patroni}, with the fields in Patroni's order. Has no side effects. */
 final class StatusJson {
 
-    /** Up to this many queued log lines are not reported, as in Patroni. */
+    /** As in Patroni, logger_queue_size is reported only if more log lines than this are queued. */
     private static final int USUALLY_WAITING = 2;
 
     private StatusJson() {}
@@ -28,7 +30,7 @@ final class StatusJson {
         if (node.answersSql()) {
             pg.postmasterStart().ifPresent(start -> json.put("postmaster_start_time", time(start)));
         }
-        json.put("role", node.role().word());
+        json.put("role", node.role().patroniName());
         if (node.answersSql()) {
             pg.serverVersion().ifPresent(version -> json.put("server_version", version));
             json.put("xlog", xlog(node));
@@ -53,13 +55,13 @@ final class StatusJson {
             json.put(SyncStatus.ABSTAINS, true);
         }
         if (node.unguarded() || node.sync().abstains()) {
-            // Patroni neither waits for such a node in a race, nor counts its vote.
+            // Report watchdog_failed, so that Patroni members ignore this node's WAL position in a leader election.
             json.put("watchdog_failed", true);
         }
         if (node.failsafe().active()) {
             json.put("failsafe_mode_is_active", true);
         }
-        json.put("dcs_last_seen", node.storeSeen());
+        json.put("dcs_last_seen", node.dcsLastSeen());
         if (!node.publishedTags().isEmpty()) {
             json.put("tags", node.publishedTags());
         }
@@ -82,8 +84,7 @@ final class StatusJson {
         return json;
     }
 
-    /** With the state of the log, where that is worth telling. */
-    static Map<String, Object> of(NodeStatus node, Backlog log) {
+    static Map<String, Object> of(NodeStatus node, LogBacklog log) {
         Map<String, Object> json = of(node);
         if (log.waiting() > USUALLY_WAITING) {
             json.put("logger_queue_size", log.waiting());

@@ -18,8 +18,11 @@ import org.eclipse.jetty.server.HttpConnectionFactory;
 import org.eclipse.jetty.server.internal.HttpConnection;
 
 /**
- * HTTP/1.1 wants every request to name its host, and Jetty refuses those that do not, with no way to say otherwise. Health checks
- * that people write into load balancers often have none, and a refusal would look like a node that is down.
+ * Accepts HTTP/1.1 requests without a Host header, which Jetty rejects and has no option to allow. Hand-written load
+ * balancer health checks often omit the header, and a rejection would make the node appear down.
+ *
+ * <p>This class extends Jetty's internal HttpConnection, because the parser rejects the request before any public hook
+ * runs. TransportTest detects a Jetty upgrade that breaks it.
  */
 final class TolerantHttp extends HttpConnectionFactory {
 
@@ -40,7 +43,7 @@ final class TolerantHttp extends HttpConnectionFactory {
         return configure(connection, connector, endPoint);
     }
 
-    /** An empty name is as good as none. */
+    /** Replaces an empty Host header with "localhost". */
     private record NamedHost(HttpParser.RequestHandler next) implements HttpParser.RequestHandler {
 
         @Override
@@ -108,7 +111,7 @@ final class TolerantHttp extends HttpConnectionFactory {
 
     private static final class Parser extends HttpParser {
 
-        /** What Jetty says where the headers end without it; nothing is changed by then, so they may go on. */
+        /** The message of Jetty's error for a missing Host header. Parsing can be resumed after this error. */
         private static final String REFUSAL = "No Host";
 
         private static final byte[] MISSING = "Host: localhost\r\n\r\n".getBytes(StandardCharsets.US_ASCII);

@@ -1,2 +1,2 @@
-/** The REST interface: what other members, load balancers, monitors and people ask this node over HTTP. */
+/** The REST API for members, load balancers and operators. Internal API. */
 package org.pgregent.launcher.rest;

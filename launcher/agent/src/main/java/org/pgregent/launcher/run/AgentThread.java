@@ -7,40 +7,35 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs the loop: one pass, then a sleep until the time it named or a wake, until the agent has ended. */
+/** Runs HA cycles until the agent terminates. Between cycles it sleeps for the time that the last cycle returned, or until woken. */
 final class AgentThread {
 
     private static final Logger LOG = LoggerFactory.getLogger(AgentThread.class);
 
     private final Supplier<Duration> step;
-    private final Supplier<Optional<Integer>> ended;
+    private final Supplier<Optional<Integer>> exitCode;
     private final Waker waker;
     private final Consumer<Throwable> fault;
 
-    /**
-     * @param step one pass; returns how long to sleep
-     * @param ended the exit code, once there is one
-     * @param fault called with what a pass must never throw; this thread ends then with exit code 1
-     */
-    AgentThread(Supplier<Duration> step, Supplier<Optional<Integer>> ended, Waker waker, Consumer<Throwable> fault) {
+    /** {@code step} runs one HA cycle and returns the time to sleep; {@code fault} handles its exceptions. */
+    AgentThread(Supplier<Duration> step, Supplier<Optional<Integer>> exitCode, Waker waker, Consumer<Throwable> fault) {
         this.step = step;
-        this.ended = ended;
+        this.exitCode = exitCode;
         this.waker = waker;
         this.fault = fault;
     }
 
-    /** Returns the exit code. An interrupt ends it with 1. */
     int run() {
         try {
-            while (ended.get().isEmpty()) {
+            while (exitCode.get().isEmpty()) {
                 Duration pause = step.get();
-                if (ended.get().isEmpty()) {
+                if (exitCode.get().isEmpty()) {
                     waker.await(pause);
                 }
             }
-            return ended.get().get();
+            return exitCode.get().get();
         } catch (InterruptedException e) {
-            LOG.error("the agent's thread was interrupted");
+            LOG.error("The agent thread was interrupted; exiting with code 1");
             Thread.currentThread().interrupt();
             return 1;
         } catch (RuntimeException | Error broken) {

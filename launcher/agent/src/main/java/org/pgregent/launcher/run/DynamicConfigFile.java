@@ -15,7 +15,7 @@ import org.pgregent.core.model.PostgresView.DataDir;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The copy of the dynamic configuration in the data folder, for a start at which the store has none. Used by one thread. */
+/** The copy of the dynamic configuration in the data directory, used at startup if the DCS has none. Not thread-safe. */
 public final class DynamicConfigFile {
 
     private static final Logger LOG = LoggerFactory.getLogger(DynamicConfigFile.class);
@@ -28,7 +28,6 @@ public final class DynamicConfigFile {
         this.file = dataDir.resolve("patroni.dynamic.json");
     }
 
-    /** Empty if there is none that can be read. */
     public Optional<Map<String, Object>> load() {
         if (!Files.exists(file)) {
             return Optional.empty();
@@ -36,16 +35,19 @@ public final class DynamicConfigFile {
         try {
             written = Json.object(Files.readString(file)).filter(document -> !document.isEmpty());
             if (written.isEmpty()) {
-                LOG.warn("{} holds no JSON object; going on without it", file);
+                LOG.warn("Ignoring the saved dynamic configuration {}: it is empty or not a JSON object", file);
             }
         } catch (IOException e) {
-            LOG.warn("{} cannot be read ({}); going on without it", file, e.toString());
+            LOG.warn("Ignoring the saved dynamic configuration {}: it cannot be read ({})", file, e.toString());
         }
         return written;
     }
 
-    /** Writes what changed, into a data folder that is one. A failure is only logged, for nothing hangs on it now. */
-    void keep(StatusBoard.Pass pass) {
+    /**
+     * Saves the dynamic configuration if it changed and the data directory is valid. A failure is only logged, because
+     * the running agent does not need the file.
+     */
+    void save(StatusBoard.Cycle pass) {
         Optional<Map<String, Object>> now = pass.cluster()
                 .config()
                 .map(config -> config.value().document())
@@ -63,9 +65,12 @@ public final class DynamicConfigFile {
             Files.writeString(draft, Json.spaced(now.get()));
             Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
-            LOG.warn("{} cannot be written: {}", file, e.toString());
+            LOG.warn(
+                    "Cannot save a copy of the dynamic configuration to {}; will retry at its next change: {}",
+                    file,
+                    e.toString());
         }
-        // Also after a failure: one warning per change is enough.
+        // Treat the configuration as saved even after a failure, so that each change logs only one warning.
         written = now;
     }
 }

@@ -3,7 +3,7 @@ package org.pgregent.launcher.run;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
@@ -11,22 +11,22 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Handles a fault that ends the agent. PostgreSQL keeps running if the guard is armed, as after {@code kill -9}, and the next agent takes
- * it over. Without an armed guard, a writable PostgreSQL is stopped. A standby is left alone, and so is everything in pause.
+ * Handles a fatal internal error. Stops a writable PostgreSQL, unless the cluster is paused or the guard process will
+ * kill it when the lease expires. The next agent adopts a PostgreSQL that keeps running.
  */
 final class FaultHandler implements Consumer<Throwable> {
 
     private static final Logger LOG = LoggerFactory.getLogger(FaultHandler.class);
 
-    private static final Duration CHECK = Duration.ofSeconds(2);
+    private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(2);
 
     private final Postgres postgres;
-    private final Deadman guard;
+    private final Guard guard;
     private final BooleanSupplier paused;
     private final BooleanSupplier fenced;
 
-    /** @param fenced whether PostgreSQL has lost its right to write, which can happen before the guard's deadline */
-    FaultHandler(Postgres postgres, Deadman guard, BooleanSupplier paused, BooleanSupplier fenced) {
+    /** {@code fenced} is true if the HA cycle has decided that PostgreSQL must stop accepting writes at once. */
+    FaultHandler(Postgres postgres, Guard guard, BooleanSupplier paused, BooleanSupplier fenced) {
         this.postgres = postgres;
         this.guard = guard;
         this.paused = paused;
@@ -42,17 +42,17 @@ final class FaultHandler implements Consumer<Throwable> {
         }
     }
 
-    /** Before the first pass, the guard of the previous agent has not been taken over yet. */
+    /** Returns whether a guard process, possibly the previous agent's, will kill PostgreSQL on lease expiry. */
     private boolean isGuarded() {
         return guard.observe().isArmed()
-                || guard.ensure(CHECK) && guard.observe().isArmed();
+                || guard.ensure(CHECK_TIMEOUT) && guard.observe().isArmed();
     }
 
     private void stopIfUnguarded() {
         try {
             if (!paused.getAsBoolean()
                     && (fenced.getAsBoolean() || !isGuarded())
-                    && (postgres.observe(CHECK).mayBeWritable() || postgres.wasAskedToPromote())) {
+                    && (postgres.observe(CHECK_TIMEOUT).mayBeWritable() || postgres.isPromotionRequested())) {
                 LOG.error("Stopping PostgreSQL, because it may be writable and no guard would stop it in time");
                 postgres.stop(StopMode.IMMEDIATE, Duration.ofSeconds(30));
             }

@@ -12,14 +12,14 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.ServiceRegistry;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.launcher.rest.Meters;
-import org.pgregent.launcher.rest.Meters.Meter;
+import org.pgregent.launcher.rest.metrics.Meters;
+import org.pgregent.launcher.rest.metrics.Meters.Meter;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A connection to a store, with a watch in hand. Changes nothing about what it does, but for what no store may throw: a client
- * library that stumbles over an answer is a failed call, and no reason to end the agent of a healthy primary.
+ * Wraps a DCS connection and records the duration and failures of its calls. A runtime exception from the client
+ * library becomes a failed call, so that it cannot terminate the agent of a healthy primary.
  */
 final class MeasuredDcs implements Dcs {
 
@@ -27,7 +27,7 @@ final class MeasuredDcs implements Dcs {
 
     private final Dcs dcs;
     private final Meters meters;
-    private volatile String complained = "";
+    private volatile String lastLoggedError = "";
 
     MeasuredDcs(Dcs dcs, Meters meters) {
         this.dcs = dcs;
@@ -47,11 +47,14 @@ final class MeasuredDcs implements Dcs {
             throw e;
         } catch (RuntimeException e) {
             meter.failed();
-            String what = "the store's client failed: " + e;
-            // It may come with every call from now on.
-            if (!what.equals(complained)) {
-                complained = what;
-                LOG.error("{}", what, e);
+            String what = "the DCS client failed: " + e;
+            // Log a repeated error only once, because it may recur on every call.
+            if (!what.equals(lastLoggedError)) {
+                lastLoggedError = what;
+                LOG.error(
+                        "Unexpected exception from the DCS client; treating the request as failed: {}",
+                        e.toString(),
+                        e);
             }
             throw new DcsIndeterminateException(what, e);
         } finally {

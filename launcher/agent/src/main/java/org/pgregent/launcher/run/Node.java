@@ -19,100 +19,106 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.config.ConfigReloader;
 import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.Reload;
 import org.pgregent.launcher.config.ServerConfig;
-import org.pgregent.launcher.config.StateFolder;
+import org.pgregent.launcher.config.StateDirectory;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.rest.HttpFailsafe;
-import org.pgregent.launcher.rest.HttpPeers;
-import org.pgregent.launcher.rest.Meters;
 import org.pgregent.launcher.rest.RestApi;
 import org.pgregent.launcher.rest.RestServer;
+import org.pgregent.launcher.rest.client.HttpFailsafe;
+import org.pgregent.launcher.rest.client.HttpPeers;
+import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One agent from start to end. */
-public final class Node implements Work {
+/** The life cycle of an agent that manages PostgreSQL: startup, HA loop, reload and shutdown. */
+public final class Node implements NodeLifecycle {
 
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
     private final LauncherConfig config;
     private final List<String> hints;
-    private final Reload reload;
-    private final Consumer<LauncherConfig> around;
+    private final ConfigReloader reload;
+    private final Consumer<LauncherConfig> reloadListener;
     private final Injector injector;
     private final Waker waker;
     private final AtomicBoolean stopping = new AtomicBoolean();
     private final AtomicReference<Agent> agent = new AtomicReference<>();
     private final AtomicReference<RestServer> rest = new AtomicReference<>();
-    private final List<Consumer<StatusBoard.Pass>> watchers = new ArrayList<>();
+    private final List<Consumer<StatusBoard.Cycle>> watchers = new ArrayList<>();
     private Optional<LauncherConfig> changed = Optional.empty();
 
-    /**
-     * @param again where the configuration is read again from
-     * @param around hears of each configuration that was read again and holds, for what is not the agent's own
-     */
-    public Node(LauncherConfig config, ProviderCatalog catalog, Reload.Source again, Consumer<LauncherConfig> around) {
-        this.around = around;
+    /** {@code reloadListener} passes each reloaded configuration to components outside the agent, such as logging. */
+    public Node(
+            LauncherConfig config,
+            ProviderCatalog catalog,
+            ConfigReloader.Source source,
+            Consumer<LauncherConfig> reloadListener) {
+        this.reloadListener = reloadListener;
         this.config = config;
         this.hints = config.hints(catalog);
-        this.reload = new Reload(again, catalog, config, this::reconfigure);
+        this.reload = new ConfigReloader(source, catalog, config, this::reconfigure);
         this.injector = Guice.createInjector(Stage.DEVELOPMENT, new Wiring(config, reload::run));
         this.waker = injector.getInstance(Waker.class);
     }
 
-    /** Before {@link #run}: called after each pass, as {@link StatusBoard#onPass} has it. */
-    void onPass(Consumer<StatusBoard.Pass> watcher) {
+    /** Registers a callback for each HA cycle; see {@link StatusBoard#onCycle}. Must be called before {@link #run}. */
+    void onPass(Consumer<StatusBoard.Cycle> watcher) {
         watchers.add(watcher);
     }
 
     @Override
-    public int run(Runnable begun) throws ConfigException {
+    public int run(Runnable onStarted) throws ConfigException {
         LOG.info(
                 "pgregent {}: member {} of {}, {}", Agent.OWN_VERSION, config.name(), config.basePath(), config.rest());
         hints.forEach(LOG::warn);
-        StateFolder.severed(config.own().stateDir(), config.postgres().folders().dataDir())
+        StateDirectory.separateVolumeWarning(
+                        config.regent().stateDir(),
+                        config.postgres().directories().dataDir())
                 .ifPresent(LOG::warn);
-        config.alsoStartedByDebian().ifPresent(LOG::warn);
-        BooleanSupplier patience = VolumeLock.patience(stopping::get);
-        try (NodeLock lock = NodeLock.take(config.own().stateDir(), patience);
-                VolumeLock volume = VolumeLock.inAPod(
-                        config.postgres().folders().dataDir(), config.own().stateDir(), patience)) {
-            LOG.debug("holding {} and {}", lock, volume);
-            // To wait for the store is work, too: PostgreSQL may have been left running.
-            begun.run();
-            return runAlone();
+        config.debianAutostartWarning().ifPresent(LOG::warn);
+        BooleanSupplier retryLock = VolumeLock.retryPolicy(stopping::get);
+        try (NodeLock lock = NodeLock.acquire(config.regent().stateDir(), retryLock);
+                VolumeLock volume = VolumeLock.acquireIfInPod(
+                        config.postgres().directories().dataDir(),
+                        config.regent().stateDir(),
+                        retryLock)) {
+            LOG.debug("Acquired the locks {} and {}", lock, volume);
+            // Report startup as complete now: the agent already supervises PostgreSQL while it waits for the DCS.
+            onStarted.run();
+            return runWithLocks();
         }
     }
 
-    private int runAlone() throws ConfigException {
+    private int runWithLocks() throws ConfigException {
         Optional<Dcs> dcs = Optional.empty();
         try (PgPostgres postgres = injector.getInstance(PgPostgres.class);
                 GuardProcess guard = injector.getInstance(GuardProcess.class)) {
-            LOG.debug("with {} and {}", postgres, guard);
-            postgres.beginAfterFormer();
+            LOG.debug("Created the PostgreSQL adapter {} and the guard client {}", postgres, guard);
+            postgres.cleanUpAfterPreviousAgent();
             try {
                 dcs = Optional.of(injector.getInstance(Dcs.class));
-                injector.getInstance(DuplicateName.class).check(stopping::get, new WaitingForTheDcs());
+                injector.getInstance(DuplicateNameCheck.class).check(stopping::get, new WaitingForTheDcs());
                 if (stopping.get()) {
-                    LOG.info("ending before the store was reached");
-                    injector.getInstance(LeftRunning.class).endGuardIfStopped();
+                    LOG.info("Shutting down before the DCS was reached");
+                    injector.getInstance(UnmanagedServerCheck.class).stopGuardIfServerStopped();
                     return 0;
                 }
                 return runAgent(postgres);
             } catch (ConfigException | ProvisionException e) {
-                // The configuration has to be corrected before this agent can start again.
-                injector.getInstance(LeftRunning.class).look();
+                // The agent is about to exit. Stop a running primary, unless the guard process will kill it when the
+                // lease expires.
+                injector.getInstance(UnmanagedServerCheck.class).stopIfUnguarded();
                 throw e;
             }
         } catch (PostgresException e) {
             throw new ConfigException(e.getMessage());
         } catch (ProvisionException e) {
-            throw explained(e);
+            throw toConfigException(e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return 1;
@@ -123,11 +129,11 @@ public final class Node implements Work {
         }
     }
 
-    private final class WaitingForTheDcs implements DuplicateName.Outage {
+    private final class WaitingForTheDcs implements DuplicateNameCheck.Outage {
 
-        /** A primary in failsafe mode stops unless all members answer, so the REST API must not wait for the DCS then. */
+        /** In failsafe mode, starts the REST API early: the primary demotes itself if a member does not answer it. */
         @Override
-        public void mayLast() throws ConfigException {
+        public void beforeRequest() throws ConfigException {
             if (!Wiring.lastKnown(injector.getInstance(LocalNode.class)).failsafeMode()) {
                 return;
             }
@@ -145,12 +151,12 @@ public final class Node implements Work {
         }
 
         @Override
-        public void continues() throws InterruptedException {
-            injector.getInstance(LeftRunning.class).look();
+        public void afterFailure() throws InterruptedException {
+            injector.getInstance(UnmanagedServerCheck.class).stopIfUnguarded();
         }
 
         @Override
-        public void ended() {
+        public void afterSuccess() {
             Optional.ofNullable(rest.get()).ifPresent(RestServer::stopListening);
         }
     }
@@ -158,33 +164,33 @@ public final class Node implements Work {
     private int runAgent(PgPostgres postgres) throws ConfigException {
         Agent created = injector.getInstance(Agent.class);
         agent.set(created);
-        watchers.forEach(created.statusBoard()::onPass);
-        created.statusBoard().onPass(injector.getInstance(SavedFailsafeKey.class)::keep);
-        created.statusBoard().onPass(injector.getInstance(ServerConfig.class)::onPass);
+        watchers.forEach(created.statusBoard()::onCycle);
+        created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
+        created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onPass);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class)) {
-            LOG.debug("with {}", services);
-            refuseToStartLockedOut(postgres);
+            LOG.debug("Created the service registration {}", services);
+            requireValidCredentials(postgres);
             RestServer early = rest.get();
             if (early == null) {
                 rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
             } else {
                 early.serveAll();
             }
-            catchUp();
+            applyPendingReload();
             if (stopping.get()) {
                 created.requestShutdown();
             }
-            Meters.Meter passes = injector.getInstance(Meters.class).passes();
+            Meters.Meter passes = injector.getInstance(Meters.class).cycles();
             int code = new AgentThread(
-                            () -> pass(created, passes),
-                            created::ended,
+                            () -> runCycle(created, passes),
+                            created::exitCode,
                             waker,
                             injector.getInstance(FaultHandler.class))
                     .run();
 
             if (code == 0) {
-                injector.getInstance(OwnServer.class)
-                        .letGo(created.statusBoard().last());
+                injector.getInstance(ManagedPostmaster.class)
+                        .forgetIfPaused(created.statusBoard().last());
             }
             return code;
         } catch (IOException | PostgresException e) {
@@ -192,7 +198,7 @@ public final class Node implements Work {
         }
     }
 
-    private static Duration pass(Agent agent, Meters.Meter meter) {
+    private static Duration runCycle(Agent agent, Meters.Meter meter) {
         long started = System.nanoTime();
         try {
             return agent.step();
@@ -202,48 +208,49 @@ public final class Node implements Work {
     }
 
     /**
-     * A node that has never been a member does not adopt a server that rejects its credentials. A member must start in any case,
-     * because its primary would end with the lease.
+     * Refuses to start if a running PostgreSQL rejects the configured credentials and this node has never been a
+     * member. An existing member starts anyway, because without an agent its primary would be killed when the lease
+     * expires.
      */
-    private static void refuseToStartLockedOut(PgPostgres postgres) throws ConfigException, PostgresException {
-        Optional<String> refusal =
-                postgres.notedCluster().isPresent() ? Optional.empty() : postgres.refusal(Duration.ofSeconds(5));
+    private static void requireValidCredentials(PgPostgres postgres) throws ConfigException, PostgresException {
+        Optional<String> refusal = postgres.recordedCluster().isPresent()
+                ? Optional.empty()
+                : postgres.authenticationError(Duration.ofSeconds(5));
         if (refusal.isPresent()) {
             throw new ConfigException(refusal.get() + ". PostgreSQL was left running");
         }
     }
 
-    /** The configuration may have been read again before the agent was there. */
-    private synchronized void catchUp() {
+    private synchronized void applyPendingReload() {
         changed.ifPresent(this::reconfigure);
     }
 
-    /** Hands on what may change while running. What does not exist yet is told once it does. */
+    /** Applies a reloaded configuration, and saves it for components that are not running yet. */
     private synchronized void reconfigure(LauncherConfig next) {
         changed = Optional.of(next);
-        around.accept(next);
+        reloadListener.accept(next);
         injector.getInstance(GuardProcess.class).use(next.watchdog());
         boolean reached = Optional.ofNullable(rest.get())
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
-        injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingLogin());
+        injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
             ServerConfig server = injector.getInstance(ServerConfig.class);
-            // It tells the agent of changes on its own, on another thread; the agent hears one at a time.
+            // The HA cycle also changes the agent's settings through ServerConfig, so take that object's lock.
             synchronized (server) {
                 if (reached) {
-                    running.reachedAt(next.rest().apiUrl());
+                    running.setApiUrl(next.rest().apiUrl());
                     injector.getInstance(ServiceRegistration.class)
-                            .reachedAt(next.rest().apiUrl());
+                            .setApiUrl(next.rest().apiUrl());
                 }
-                server.own(next);
+                server.local(next);
                 running.reconfigure(next.tags(), next.postgresql());
             }
         });
     }
 
-    /** The loop does the work and ends by itself. */
+    /** Only requests the shutdown; the HA loop performs it and then exits. */
     @Override
     public void stop() {
         stopping.set(true);
@@ -270,12 +277,14 @@ public final class Node implements Work {
         Optional.ofNullable(rest.getAndSet(null)).ifPresent(RestServer::close);
     }
 
-    /** What a part refused at its making; anything else is a bug and stays one. */
-    private static ConfigException explained(ProvisionException e) {
+    /** Converts an expected failure to construct a component into a ConfigException. Any other cause is a bug and is rethrown. */
+    private static ConfigException toConfigException(ProvisionException e) {
         Throwable cause = e.getCause();
         if (cause instanceof DcsException || cause instanceof PostgresException || cause instanceof IOException) {
             return new ConfigException(
-                    cause instanceof IOException ? "the state folder cannot be made: " + cause : cause.getMessage());
+                    cause instanceof IOException
+                            ? "the state directory cannot be created: " + cause
+                            : cause.getMessage());
         }
         throw e;
     }

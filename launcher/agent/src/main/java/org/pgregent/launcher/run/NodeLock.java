@@ -9,12 +9,12 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.StateFolder;
+import org.pgregent.launcher.config.StateDirectory;
+import org.pgregent.launcher.config.schema.ConfigException;
 
 /**
- * One agent per state folder: two would share a session in the store, and take each other's answers from the guard. The lock
- * goes with the process, however that ends.
+ * A file lock that allows only one agent per state directory. Two agents would share a DCS session and consume each
+ * other's replies from the guard. The lock is released whenever the process exits.
  */
 final class NodeLock implements AutoCloseable {
 
@@ -24,13 +24,12 @@ final class NodeLock implements AutoCloseable {
         this.channel = channel;
     }
 
-    static NodeLock take(Path stateDir) throws ConfigException {
-        return take(stateDir, () -> false);
+    static NodeLock acquire(Path stateDir) throws ConfigException {
+        return acquire(stateDir, () -> false);
     }
 
-    /** @param tryAgain is asked each time the lock is found taken */
-    static NodeLock take(Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
-        Optional<String> obstacle = StateFolder.obstacle(stateDir);
+    static NodeLock acquire(Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
+        Optional<String> obstacle = StateDirectory.accessProblem(stateDir);
         if (obstacle.isPresent()) {
             throw new ConfigException("regent.state_dir '" + stateDir + "' " + obstacle.get());
         }
@@ -42,20 +41,20 @@ final class NodeLock implements AutoCloseable {
             }
             FileChannel channel = FileChannel.open(file, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
             do {
-                if (isFree(channel)) {
+                if (tryAcquire(channel)) {
                     return new NodeLock(channel);
                 }
             } while (tryAgain.getAsBoolean());
             channel.close();
             throw new ConfigException("another agent is running with regent.state_dir " + stateDir
-                    + ": stop it, or give this one a folder of its own");
+                    + ": stop it, or give this agent its own state directory");
         } catch (IOException e) {
             throw new ConfigException("regent.state_dir " + stateDir + " cannot be used: " + e);
         }
     }
 
-    /** Takes it if it is; within one program Java itself says that it is not, in another way. */
-    private static boolean isFree(FileChannel channel) throws IOException {
+    /** Returns false if the lock is taken, whether by another process or by this JVM (where tryLock() throws). */
+    private static boolean tryAcquire(FileChannel channel) throws IOException {
         try {
             return channel.tryLock() != null;
         } catch (OverlappingFileLockException takenByThisProgram) {

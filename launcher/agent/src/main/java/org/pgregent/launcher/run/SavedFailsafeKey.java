@@ -17,7 +17,7 @@ import org.pgregent.pg.process.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A copy of the {@code /failsafe} key. An agent that starts during an outage of the DCS recognizes the primary by it. */
+/** A local copy of the {@code /failsafe} key. An agent that starts during a DCS outage uses it to recognize the primary. */
 final class SavedFailsafeKey {
 
     private static final Logger LOG = LoggerFactory.getLogger(SavedFailsafeKey.class);
@@ -29,7 +29,7 @@ final class SavedFailsafeKey {
         this.file = file;
     }
 
-    void keep(StatusBoard.Pass pass) {
+    void save(StatusBoard.Cycle pass) {
         FailsafeMap now = pass.cluster().failsafeMap();
         if (now.apiUrls().isEmpty() || now.equals(saved)) {
             return;
@@ -38,11 +38,13 @@ final class SavedFailsafeKey {
         try {
             AtomicFiles.write(file, Json.spaced(now.apiUrls()), AtomicFiles.PRIVATE_FILE);
         } catch (IOException e) {
-            LOG.warn("Cannot write {}, so do not restart this agent while the DCS is away: {}", file, e.toString());
+            LOG.warn(
+                    "Cannot save the /failsafe key to {}, so do not restart this agent during a DCS outage: {}",
+                    file,
+                    e.toString());
         }
     }
 
-    /** A view of the cluster that has nothing but this key. */
     ClusterView read() {
         try {
             ClusterLayout layout = new ClusterLayout("/saved");
@@ -51,8 +53,8 @@ final class SavedFailsafeKey {
             return layout.parse(new DcsSnapshot(new TreeMap<>(Map.of(layout.failsafe(), key))), 0)
                     .unreachable("the DCS has not been read yet");
         } catch (IOException e) {
-            // A new node has no copy. It still accepts a primary that authenticates.
-            LOG.debug("The members of the cluster are not known before the DCS answers", e);
+            // The file is missing on a new node. Such a node still accepts POST /failsafe if it is authenticated.
+            LOG.debug("Cannot read the saved /failsafe key {}; the members are unknown until the DCS answers", file, e);
             return ClusterView.UNKNOWN;
         }
     }

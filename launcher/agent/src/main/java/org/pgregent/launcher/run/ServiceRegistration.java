@@ -21,21 +21,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps this node on the store's list of services, with Patroni's names and tags. Told after each pass, it only notes what is to be
- * listed; a thread of its own tells the store, at most one call at a time and always the newest.
+ * Registers this node in the DCS's service catalog (Consul), with Patroni's names and tags. Each HA cycle only records
+ * the desired state. A background thread sends the latest state to the DCS, one call at a time.
  */
 final class ServiceRegistration implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServiceRegistration.class);
-    private static final Duration CALL = Duration.ofSeconds(3);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
     private static final int NAME_MAX = 230;
     private static final Map<String, List<String>> TAGS = Map.of(
             "primary", List.of("primary", "master"),
             "replica", List.of("replica"),
             "standby_leader", List.of("standby-leader"));
 
-    /** Empty: not to be listed. */
-    private record Wish(Optional<Service> service) {}
+    /** The service catalog entry that this node should have. If empty, the node must be deregistered. */
+    private record DesiredState(Optional<Service> service) {}
 
     private final LocalNode local;
     private final Optional<ServiceRegistry> registry;
@@ -44,15 +44,14 @@ final class ServiceRegistration implements AutoCloseable {
         made.setDaemon(true);
         return made;
     });
-    private final AtomicReference<Optional<Wish>> wanted = new AtomicReference<>(Optional.empty());
+    private final AtomicReference<Optional<DesiredState>> pending = new AtomicReference<>(Optional.empty());
     private final String name;
     private volatile String apiUrl;
     private volatile String connUrl;
-    private volatile Optional<Wish> done = Optional.empty();
-    private volatile String complained = "";
+    private volatile Optional<DesiredState> done = Optional.empty();
+    private volatile String lastLoggedError = "";
     private String unknownRole = "";
 
-    /** @param registry empty: then there is nothing to do */
     ServiceRegistration(LocalNode local, Optional<ServiceRegistry> registry) {
         this.local = local;
         this.apiUrl = local.apiUrl();
@@ -64,7 +63,7 @@ final class ServiceRegistration implements AutoCloseable {
         }
     }
 
-    /** As host names allow it. */
+    /** Converts the scope to a service name that contains only characters valid in a host name. */
     static String serviceName(String scope) {
         StringBuilder name = new StringBuilder();
         scope.toLowerCase(Locale.ROOT).codePoints().forEach(c -> {
@@ -79,35 +78,33 @@ final class ServiceRegistration implements AutoCloseable {
         return name.substring(0, Math.min(name.length(), NAME_MAX));
     }
 
-    /** From the next pass on, the store checks this node's health there. */
-    void reachedAt(String newApiUrl) {
+    void setApiUrl(String newApiUrl) {
         apiUrl = newApiUrl;
     }
 
-    /** From the next pass on, clients are sent there. */
-    void postgresAt(String newConnUrl) {
+    void setConnUrl(String newConnUrl) {
         connUrl = newConnUrl;
     }
 
-    /** After each pass, on the agent's thread: no call, no wait. */
-    void onPass(StatusBoard.Pass pass) {
+    /** Called on the agent thread after each HA cycle. It does not block or call the DCS. */
+    void onPass(StatusBoard.Cycle pass) {
         if (registry.isPresent()) {
-            note(
+            update(
                     MemberFields.state(pass.node()),
-                    MemberFields.role(pass.node().postgres()).word(),
+                    MemberFields.role(pass.node().postgres()).patroniName(),
                     pass.settings().ttl());
         }
     }
 
-    /** @param state and {@code role} in Patroni's words */
-    void note(String state, String role, Duration ttl) {
-        wish(state, role, ttl).ifPresent(this::want);
+    /** Schedules an update of the registration. {@code state} and {@code role} are Patroni's strings, such as "running" and "primary". */
+    void update(String state, String role, Duration ttl) {
+        desiredState(state, role, ttl).ifPresent(this::schedule);
     }
 
-    /** Empty: leave it as it is. */
-    private Optional<Wish> wish(String state, String role, Duration ttl) {
+    /** Returns how the node should be registered in the service catalog, or empty if nothing should change. */
+    private Optional<DesiredState> desiredState(String state, String role, Duration ttl) {
         if (state.equals("stopped")) {
-            return Optional.of(new Wish(Optional.empty()));
+            return Optional.of(new DesiredState(Optional.empty()));
         }
         if (!TAGS.containsKey(role)) {
             if (!role.equals(unknownRole)) {
@@ -117,7 +114,9 @@ final class ServiceRegistration implements AutoCloseable {
             return Optional.empty();
         }
         unknownRole = "";
-        return state.equals("running") ? Optional.of(new Wish(Optional.of(service(role, ttl)))) : Optional.empty();
+        return state.equals("running")
+                ? Optional.of(new DesiredState(Optional.of(service(role, ttl))))
+                : Optional.empty();
     }
 
     private Service service(String role, Duration ttl) {
@@ -136,51 +135,54 @@ final class ServiceRegistration implements AutoCloseable {
         return local.scope() + "/" + local.name();
     }
 
-    private void want(Wish wish) {
-        Optional<Wish> now = Optional.of(wish);
-        boolean nothingToDo = now.equals(done) && wanted.get().isEmpty();
-        if (!nothingToDo && wanted.getAndSet(now).isEmpty() && !thread.isShutdown()) {
-            thread.execute(this::fulfil);
+    private void schedule(DesiredState desired) {
+        Optional<DesiredState> now = Optional.of(desired);
+        boolean nothingToDo = now.equals(done) && pending.get().isEmpty();
+        if (!nothingToDo && pending.getAndSet(now).isEmpty() && !thread.isShutdown()) {
+            thread.execute(this::sendPending);
         }
     }
 
-    private void fulfil() {
-        // Taken before the call, so that what is wanted meanwhile is put in the queue behind it.
-        wanted.getAndSet(Optional.empty())
-                .filter(wish -> !Optional.of(wish).equals(done))
-                .ifPresent(wish -> {
+    private void sendPending() {
+        // Clear the pending update first, so that one arriving during the DCS call schedules a new task.
+        pending.getAndSet(Optional.empty())
+                .filter(desired -> !Optional.of(desired).equals(done))
+                .ifPresent(desired -> {
                     try {
-                        tell(wish);
-                        done = Optional.of(wish);
-                        complained = "";
+                        send(desired);
+                        done = Optional.of(desired);
+                        lastLoggedError = "";
                     } catch (DcsException e) {
-                        // The next pass wants it again.
+                        // The next HA cycle retries the update.
                         done = Optional.empty();
-                        if (!complained.equals(String.valueOf(e.getMessage()))) {
-                            LOG.warn("the list of services was not changed: {}", e.getMessage());
+                        if (!lastLoggedError.equals(String.valueOf(e.getMessage()))) {
+                            LOG.warn(
+                                    "Could not update the registration of service {}; will retry: {}",
+                                    name,
+                                    e.getMessage());
                         }
-                        complained = String.valueOf(e.getMessage());
+                        lastLoggedError = String.valueOf(e.getMessage());
                     }
                 });
     }
 
-    private void tell(Wish wish) throws DcsException {
+    private void send(DesiredState desired) throws DcsException {
         ServiceRegistry list = registry.orElseThrow();
-        if (wish.service().isPresent()) {
-            LOG.info("Register service {}, params {}", name, wish.service().get());
-            list.register(wish.service().get(), CALL);
+        if (desired.service().isPresent()) {
+            LOG.info("Register service {}, params {}", name, desired.service().get());
+            list.register(desired.service().get(), CALL_TIMEOUT);
         } else {
             LOG.info("Deregister service {}", id());
-            list.deregister(id(), CALL);
+            list.deregister(id(), CALL_TIMEOUT);
         }
     }
 
-    /** What was wanted last is still told to the store, within two calls' time. Idempotent. */
+    /** Waits up to two call timeouts for the last update to reach the DCS. Idempotent. */
     @Override
     public void close() {
         thread.shutdown();
         try {
-            if (!thread.awaitTermination(2 * CALL.toMillis(), TimeUnit.MILLISECONDS)) {
+            if (!thread.awaitTermination(2 * CALL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
                 thread.shutdownNow();
             }
         } catch (InterruptedException e) {

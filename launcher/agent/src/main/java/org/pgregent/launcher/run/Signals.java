@@ -6,18 +6,14 @@ import java.lang.reflect.Proxy;
 import java.util.function.Consumer;
 
 /**
- * Takes signals over from the JVM, which would otherwise end with 128 + number, without a chance to end in order and with 0.
- *
- * <p>The class for it is exported by the module jdk.unsupported, but javac always warns of it; hence by reflection.
+ * Handles signals so that the agent can exit with code 0 instead of the JVM's 128 + signal number. It calls
+ * {@code sun.misc.Signal} by reflection to avoid a javac warning that cannot be suppressed.
  */
 public final class Signals {
 
     private Signals() {}
 
-    /**
-     * @param name without SIG, such as {@code TERM}
-     * @param handler called on a thread of its own with the name, for each signal
-     */
+    /** Handles the signal, named without SIG ({@code TERM}). The handler runs on a new thread each time. */
     public static void handle(String name, Consumer<String> handler) {
         try {
             Class<?> signal = Class.forName("sun.misc.Signal");
@@ -32,7 +28,7 @@ public final class Signals {
             throw new IllegalStateException("signal " + name + " cannot be handled: " + e.getCause(), e);
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(
-                    "this Java has no sun.misc.Signal: use one with the module jdk.unsupported", e);
+                    "sun.misc.Signal is not available: use a Java runtime with the module jdk.unsupported", e);
         }
     }
 

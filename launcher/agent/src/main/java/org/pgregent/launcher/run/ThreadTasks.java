@@ -5,7 +5,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.pgregent.core.port.Tasks;
 
-/** A thread for each long task. There is one at a time, so a pool would only keep idle threads. */
+/** Starts a new thread for each long-running task. Only one task runs at a time, so a pool is unnecessary. */
 final class ThreadTasks implements Tasks {
 
     private final AtomicLong number = new AtomicLong();

@@ -10,24 +10,24 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.StateFolder;
+import org.pgregent.launcher.config.StateDirectory;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps two pods from using one data folder. After a forced deletion the new pod starts while the old one still runs, and
- * postmaster.pid does not protect across containers.
+ * Prevents two pods from using one data directory. After a pod is force-deleted, its replacement starts while it still
+ * runs, and postmaster.pid does not protect across containers.
  *
- * <p>{@link NodeLock} is not enough: it ends with the agent, and it is not on the volume if the data folder is the mount point. No
- * lock file can lie in the data folder, because initdb wants it empty. So a shell holds a lock on a folder itself, which Java
- * cannot do, until the agent and its PostgreSQL have both ended.
+ * <p>{@link NodeLock} is released when the agent exits, and its file may be outside the shared volume. A lock file in
+ * the data directory would break initdb. This class therefore locks a directory. Java cannot do that, so a shell
+ * process holds the lock (flock) until both the agent and PostgreSQL have exited.
  */
 final class VolumeLock implements AutoCloseable {
 
     /**
-     * The lock is taken exclusively and then kept shared. An agent that sees the running postmaster is in its container, and shares
-     * the lock with the shell of the former agent.
+     * The shell script that holds the lock. It takes an exclusive flock, which fails if another pod has the lock, and
+     * downgrades it to shared. After an agent restart with PostgreSQL still running, it takes only the shared lock.
      */
     private static final String SCRIPT = """
             data=$2
@@ -41,8 +41,8 @@ final class VolumeLock implements AutoCloseable {
             """;
 
     private static final Logger LOG = LoggerFactory.getLogger(VolumeLock.class);
-    private static final int TAKEN = 75;
-    private static final Duration FORMER_POD_ENDS = Duration.ofSeconds(30);
+    private static final int EXIT_LOCK_BUSY = 75;
+    private static final Duration PREVIOUS_POD_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL = Duration.ofMillis(50);
 
     private final Optional<Process> holder;
@@ -56,49 +56,50 @@ final class VolumeLock implements AutoCloseable {
     }
 
     /**
-     * Pauses, and tells whether to try a lock again that was taken. In a pod the agent waits for the former pod's end. If it ended
-     * instead, the kubelet would start it again only after 10 s or more, and the cluster might have no primary meanwhile.
+     * In a pod, waits for a busy lock until the previous pod has terminated. If the agent exited instead, the kubelet
+     * would delay its restart by 10 s or more, possibly leaving the cluster without a primary.
      */
-    static BooleanSupplier patience(BooleanSupplier cancelled) {
-        long end = System.nanoTime() + FORMER_POD_ENDS.toNanos();
-        AtomicBoolean said = new AtomicBoolean();
+    static BooleanSupplier retryPolicy(BooleanSupplier cancelled) {
+        long end = System.nanoTime() + PREVIOUS_POD_TIMEOUT.toNanos();
+        AtomicBoolean logged = new AtomicBoolean();
         return () -> {
             if (!isInAPod() || cancelled.getAsBoolean() || System.nanoTime() - end > 0) {
                 return false;
             }
-            if (!said.getAndSet(true)) {
+            if (!logged.getAndSet(true)) {
                 LOG.info(
-                        "another container uses the volume: waiting up to {} s for its end",
-                        FORMER_POD_ENDS.toSeconds());
+                        "Another container is using the volume; waiting up to {} s for it to terminate",
+                        PREVIOUS_POD_TIMEOUT.toSeconds());
             }
             LockSupport.parkNanos(POLL.toNanos());
             return true;
         };
     }
 
-    /** Outside Kubernetes it locks nothing, because an open folder would keep a person from unmounting the disk. */
-    static VolumeLock inAPod(Path dataDir, Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
+    /** Acquires the lock, but only in Kubernetes: on a normal host it would prevent unmounting the disk. */
+    static VolumeLock acquireIfInPod(Path dataDir, Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
         if (!isInAPod()) {
             return new VolumeLock(Optional.empty());
         }
-        // A data folder that is no mount point may be renamed or deleted, and its lock with it.
-        return take(StateFolder.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
+        // A lock on a directory is useless once the directory is renamed or deleted. That cannot happen to a mount
+        // point, so lock the data directory if it is one, and the state directory otherwise.
+        return acquire(StateDirectory.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
     }
 
-    /** @param tryAgain is asked after each second in which the lock on {@code folder} was taken */
-    static VolumeLock take(Path folder, Path dataDir, BooleanSupplier tryAgain) throws ConfigException {
+    /** Locks the directory. While another process holds the lock, {@code tryAgain} decides once per second whether to retry. */
+    static VolumeLock acquire(Path directory, Path dataDir, BooleanSupplier tryAgain) throws ConfigException {
         do {
-            Optional<Process> shell = lockingShell(folder, dataDir);
+            Optional<Process> shell = lockingShell(directory, dataDir);
             if (shell.isPresent()) {
                 return new VolumeLock(shell);
             }
         } while (tryAgain.getAsBoolean());
         throw new ConfigException("another container uses postgresql.data_dir " + dataDir
-                + ": this agent can start when that one has ended");
+                + ": this agent can start after that container has terminated");
     }
 
-    /** Empty if the lock is taken. */
-    private static Optional<Process> lockingShell(Path folder, Path dataDir) throws ConfigException {
+    /** Starts the shell that holds the lock. Returns empty if another process holds it. */
+    private static Optional<Process> lockingShell(Path directory, Path dataDir) throws ConfigException {
         try {
             Process shell = new ProcessBuilder(
                             "setsid",
@@ -106,7 +107,7 @@ final class VolumeLock implements AutoCloseable {
                             "-c",
                             SCRIPT,
                             "volume-lock",
-                            folder.toAbsolutePath().toString(),
+                            directory.toAbsolutePath().toString(),
                             dataDir.toAbsolutePath().toString())
                     .directory(new File("/"))
                     .redirectErrorStream(true)
@@ -116,12 +117,12 @@ final class VolumeLock implements AutoCloseable {
                 return Optional.of(shell);
             }
             shell.getOutputStream().close();
-            if (shell.onExit().join().exitValue() == TAKEN) {
+            if (shell.onExit().join().exitValue() == EXIT_LOCK_BUSY) {
                 return Optional.empty();
             }
-            throw new ConfigException("cannot lock " + folder + ": " + answer);
+            throw new ConfigException("cannot lock " + directory + ": " + answer);
         } catch (IOException e) {
-            throw new ConfigException("cannot lock " + folder + ": " + e.getMessage());
+            throw new ConfigException("cannot lock " + directory + ": " + e.getMessage());
         }
     }
 

@@ -4,14 +4,14 @@ import java.time.Duration;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** Ends a sleep early. A wake that comes before the sleep ends the next one, so none is lost; many count as one. */
+/** Wakes the agent thread. A wake-up that arrives while the thread is busy ends its next sleep at once. */
 final class Waker implements Runnable {
 
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition woken = lock.newCondition();
     private boolean pending;
 
-    /** From any thread; never waits for anything but the lock, which is held for moments only. */
+    /** Signals a wake-up. Any thread may call this; it blocks only briefly on the lock. */
     @Override
     public void run() {
         lock.lock();
@@ -23,7 +23,6 @@ final class Waker implements Runnable {
         }
     }
 
-    /** Returns at the next wake or after the time, whichever is first. */
     void await(Duration atMost) throws InterruptedException {
         lock.lock();
         try {

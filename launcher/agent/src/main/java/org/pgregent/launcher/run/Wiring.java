@@ -16,7 +16,7 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
-import org.pgregent.core.port.Deadman;
+import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
@@ -25,39 +25,38 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.launcher.config.ClusterConfigHints;
-import org.pgregent.launcher.config.ClustersKeys;
+import org.pgregent.launcher.config.ClusterWideDefaults;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.ServerConfig;
-import org.pgregent.launcher.rest.AgentDesk;
+import org.pgregent.launcher.rest.AgentNodeOperations;
 import org.pgregent.launcher.rest.ConfigApi;
+import org.pgregent.launcher.rest.DcsClusterOperations;
 import org.pgregent.launcher.rest.HandoverApi;
-import org.pgregent.launcher.rest.HttpFailsafe;
-import org.pgregent.launcher.rest.HttpPeers;
-import org.pgregent.launcher.rest.Meters;
 import org.pgregent.launcher.rest.OperationsApi;
 import org.pgregent.launcher.rest.RestApi;
-import org.pgregent.launcher.rest.StoreDesk;
+import org.pgregent.launcher.rest.client.HttpFailsafe;
+import org.pgregent.launcher.rest.client.HttpPeers;
+import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
 import org.pgregent.pg.process.BootClock;
 
-/** Puts the parts of one agent together; each exists once. */
+/** The Guice module that creates the components of one agent, all as singletons. */
 final class Wiring extends AbstractModule {
 
-    private final LauncherConfig own;
+    private final LauncherConfig localConfig;
     private final LauncherConfig config;
     private final DynamicConfig known;
     private final DynamicConfigFile cached;
     private final Optional<Map<String, Object>> lastSeen;
     private final Runnable reload;
 
-    /** @param reload reads the configuration again */
-    Wiring(LauncherConfig own, Runnable reload) {
-        this.cached = new DynamicConfigFile(own.postgres().folders().dataDir());
+    Wiring(LauncherConfig localConfig, Runnable reload) {
+        this.cached = new DynamicConfigFile(localConfig.postgres().directories().dataDir());
         this.lastSeen = cached.load();
-        this.known = new DynamicConfig(lastSeen.or(own::bootstrap).orElse(Map.of()));
-        this.own = own;
-        this.config = ClustersKeys.under(own, ClustersKeys.all(known.section("postgresql")));
+        this.known = new DynamicConfig(lastSeen.or(localConfig::bootstrap).orElse(Map.of()));
+        this.localConfig = localConfig;
+        this.config = ClusterWideDefaults.applyTo(localConfig, ClusterWideDefaults.all(known.section("postgresql")));
         this.reload = reload;
     }
 
@@ -70,7 +69,7 @@ final class Wiring extends AbstractModule {
         bind(Meters.class).in(Singleton.class);
         bind(Peers.class).to(HttpPeers.class);
         bind(Postgres.class).to(PgPostgres.class);
-        bind(Deadman.class).to(GuardProcess.class);
+        bind(Guard.class).to(GuardProcess.class);
     }
 
     @Provides
@@ -92,7 +91,7 @@ final class Wiring extends AbstractModule {
                 config.tags(),
                 config.bootstrap(),
                 lastSeen,
-                config.own().minimumTtl(),
+                config.regent().minimumTtl(),
                 config.postgresql());
     }
 
@@ -122,32 +121,31 @@ final class Wiring extends AbstractModule {
         return new HttpFailsafe(
                 peers,
                 local.scope(),
-                config.rest().outgoingLogin(),
-                config.own().privateFolder("launcher").resolve("failsafe"));
+                config.rest().outgoingCredentials(),
+                config.regent().privateDirectory("launcher").resolve("failsafe"));
     }
 
     @Provides
     @Singleton
     Dcs dcs(LocalNode local, Meters meters) throws DcsException, IOException {
-        LauncherConfig.Store store = config.store();
+        LauncherConfig.DcsSection store = config.dcs();
         Dcs dcs = store.provider()
                 .connect(new DcsConfig(
                         store.section(),
                         store.settings(),
                         config.name().value(),
-                        config.own().privateFolder("store"),
+                        config.regent().privateDirectory("store"),
                         lastKnown(local).ttl()));
         return new MeasuredDcs(dcs, meters);
     }
 
     @Provides
     @Singleton
-    DuplicateName duplicateName(Dcs dcs, LocalNode local, HttpPeers peers, Waker waker) {
-        // Whichever of its interfaces is used, people know it by one name.
-        String store = config.store().section().equals("etcd3")
-                ? "etcd"
-                : config.store().section();
-        return new DuplicateName(
+    DuplicateNameCheck duplicateName(Dcs dcs, LocalNode local, HttpPeers peers, Waker waker) {
+        // Log "etcd" for both the etcd and the etcd3 section, because that is the name operators know.
+        String store =
+                config.dcs().section().equals("etcd3") ? "etcd" : config.dcs().section();
+        return new DuplicateNameCheck(
                 store,
                 dcs,
                 lastKnown(local).retryTimeout(),
@@ -160,19 +158,20 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     SavedFailsafeKey savedFailsafeKey() throws IOException {
-        return new SavedFailsafeKey(config.own().privateFolder("launcher").resolve("failsafe-key"));
+        return new SavedFailsafeKey(config.regent().privateDirectory("launcher").resolve("failsafe-key"));
     }
 
     @Provides
     @Singleton
-    OwnServer ownServer() throws IOException {
-        return new OwnServer(config.own().privateFolder("launcher").resolve("server"));
+    ManagedPostmaster ownServer() throws IOException {
+        return new ManagedPostmaster(
+                config.regent().privateDirectory("launcher").resolve("server"));
     }
 
     @Provides
     @Singleton
-    LeftRunning leftRunning(LocalNode local, Postgres postgres, Deadman deadman, OwnServer own) {
-        return new LeftRunning(postgres, deadman, own, lastKnown(local));
+    UnmanagedServerCheck leftRunning(LocalNode local, Postgres postgres, Guard deadman, ManagedPostmaster localConfig) {
+        return new UnmanagedServerCheck(postgres, deadman, localConfig, lastKnown(local));
     }
 
     static Settings lastKnown(LocalNode local) {
@@ -201,7 +200,7 @@ final class Wiring extends AbstractModule {
             PgPostgres server,
             Waker waker,
             DynamicConfigFile cached,
-            OwnServer own,
+            ManagedPostmaster localConfig,
             ServiceRegistration services) {
         Agent agent = new Agent(
                 local,
@@ -217,26 +216,26 @@ final class Wiring extends AbstractModule {
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
         agent.statusBoard()
-                .onPass(pass -> deadman.onPass(pass.settings(), pass.node().mayBeWritable()));
-        agent.statusBoard().onPass(cached::keep);
-        agent.statusBoard().onPass(own::keep);
-        agent.statusBoard().onPass(new ClusterConfigHints()::onPass);
-        agent.statusBoard().onPass(services::onPass);
+                .onCycle(pass -> deadman.onCycle(pass.settings(), pass.node().mayBeWritable()));
+        agent.statusBoard().onCycle(cached::save);
+        agent.statusBoard().onCycle(localConfig::save);
+        agent.statusBoard().onCycle(new ClusterConfigHints()::onPass);
+        agent.statusBoard().onCycle(services::onPass);
         return agent;
     }
 
     @Provides
     @Singleton
     ServerConfig serverConfig(PgPostgres server, Agent agent, ServiceRegistration services) {
-        return new ServerConfig(own, known, server::reconfigure, server::listensWhereWanted, now -> {
-            agent.postgresAt(now.connUrl(), now.proxyUrl());
-            services.postgresAt(now.connUrl());
+        return new ServerConfig(localConfig, known, server::reconfigure, server::listensOnConfiguredAddress, now -> {
+            agent.setPostgresUrls(now.connUrl(), now.proxyUrl());
+            services.setConnUrl(now.connUrl());
         });
     }
 
     @Provides
     @Singleton
-    FaultHandler faultHandler(Postgres postgres, Deadman guard, Agent agent) {
+    FaultHandler faultHandler(Postgres postgres, Guard guard, Agent agent) {
         return new FaultHandler(
                 postgres,
                 guard,
@@ -263,7 +262,7 @@ final class Wiring extends AbstractModule {
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         Supplier<Duration> retryTimeout = agent.statusBoard()::retryTimeout;
-        StoreDesk desk = new StoreDesk(dcs, layout, peers, clock, agent.statusBoard(), waker);
+        DcsClusterOperations desk = new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
         return new RestApi(
                 local,
                 agent.statusBoard(),
@@ -272,7 +271,7 @@ final class Wiring extends AbstractModule {
                 clock,
                 HandoverApi.over(desk, local.shortestTtl()),
                 new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),
-                OperationsApi.over(new AgentDesk(agent, local, clock, reload)),
+                OperationsApi.over(new AgentNodeOperations(agent, local, clock, reload)),
                 meters,
                 config.rest());
     }

@@ -7,18 +7,18 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.launcher.config.ConfigException;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.WitnessConfig;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A node without PostgreSQL, from start to end. To open the store is to start its server; nothing is ever asked of it. */
-public final class Witness implements Work {
+/** Runs a witness: a node without PostgreSQL that only hosts an embedded DCS server, to add a quorum vote. */
+public final class Witness implements NodeLifecycle {
 
     private static final Logger LOG = LoggerFactory.getLogger(Witness.class);
 
-    /** It takes no lease; a store only wants to know. */
+    /** DcsConfig requires a TTL, although a witness never acquires a lease. */
     private static final Duration TTL = Duration.ofSeconds(30);
 
     private final WitnessConfig config;
@@ -29,36 +29,36 @@ public final class Witness implements Work {
     }
 
     @Override
-    public int run(Runnable begun) throws ConfigException, InterruptedException {
+    public int run(Runnable onStarted) throws ConfigException, InterruptedException {
         config.hints().forEach(LOG::warn);
-        try (NodeLock lock = NodeLock.take(config.own().stateDir());
+        try (NodeLock lock = NodeLock.acquire(config.own().stateDir());
                 Dcs dcs = open()) {
-            LOG.debug("holding {} and {}", lock, dcs);
+            LOG.debug("Acquired the lock {} and opened the DCS {}", lock, dcs);
             LOG.info(
-                    "pgregent {}: witness {} of {}: a server of the quorum in {}, and no PostgreSQL",
+                    "pgregent {}: witness {} of {}: running an embedded DCS server in {}, without PostgreSQL",
                     Agent.OWN_VERSION,
                     config.name(),
                     config.scope(),
                     config.dataDir());
-            begun.run();
+            onStarted.run();
             ending.await();
         } catch (DcsException e) {
             throw new ConfigException(e.getMessage());
         } catch (IOException e) {
-            throw new ConfigException("the state folder cannot be made: " + e);
+            throw new ConfigException("the state directory cannot be created: " + e);
         }
-        LOG.info("the witness has ended");
+        LOG.info("The witness has stopped");
         return 0;
     }
 
     private Dcs open() throws DcsException, IOException {
-        LauncherConfig.Store store = config.store();
+        LauncherConfig.DcsSection store = config.dcs();
         return store.provider()
                 .connect(new DcsConfig(
                         store.section(),
                         store.settings(),
                         config.name().value(),
-                        config.own().privateFolder("store"),
+                        config.own().privateDirectory("store"),
                         TTL));
     }
 
@@ -70,6 +70,6 @@ public final class Witness implements Work {
     @Override
     public void reload() {
         LOG.warn(
-                "the configuration is not read again: restart the witness; the quorum tolerates that while its other servers run");
+                "A witness cannot reload its configuration; restart it instead, which is safe while the other DCS servers are running");
     }
 }

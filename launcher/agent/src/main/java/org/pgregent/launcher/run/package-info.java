@@ -1,2 +1,2 @@
-/** One agent from start to end: its parts put together, the thread of its loop, and what a start has to find out first. */
+/** Wires, starts, runs and stops an agent. Internal API. */
 package org.pgregent.launcher.run;

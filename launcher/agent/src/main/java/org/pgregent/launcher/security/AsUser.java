@@ -10,10 +10,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
-/** Runs programs as another user. Only root can. */
+/** Runs programs as another operating system user. Requires root. */
 public final class AsUser {
 
-    private static final long PATIENCE_SECONDS = 60;
+    private static final long TIMEOUT_SECONDS = 60;
 
     private final String name;
     private final String uid;
@@ -27,11 +27,11 @@ public final class AsUser {
         this.home = home;
     }
 
-    public static boolean amRoot() {
+    public static boolean isRunningAsRoot() {
         return "root".equals(System.getProperty("user.name"));
     }
 
-    /** Empty if there is no such user, or it is root itself. */
+    /** Looks up a user by name. Returns empty if the user does not exist or is root. */
     public static Optional<AsUser> named(String name) throws IOException, InterruptedException {
         Result entry = execute(List.of("getent", "passwd", name), new byte[0]);
         String[] fields = entry.output().strip().split(":", -1);
@@ -45,7 +45,7 @@ public final class AsUser {
         return name;
     }
 
-    /** The command so that it is executed in place by this user: same process id, nothing in between. */
+    /** Wraps a command so that it runs as this user. The wrappers use exec, so the process ID stays the same. */
     public List<String> prefix(List<String> command) {
         List<String> all = new ArrayList<>(List.of(
                 "env",
@@ -61,7 +61,7 @@ public final class AsUser {
         return all;
     }
 
-    /** What a program said. */
+    /** The exit code and the combined standard output and standard error of a program. */
     public record Result(int code, String output) {}
 
     public Result shell(String script, byte[] input, String... arguments) throws IOException, InterruptedException {
@@ -87,20 +87,20 @@ public final class AsUser {
         try (OutputStream in = process.getOutputStream()) {
             in.write(input);
         } catch (IOException e) {
-            // It ended without reading all of it; its exit code and its words tell why.
-            if (process.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS) && process.exitValue() == 0) {
+            // The program exited before reading its input. Rethrow only if it succeeded; else report its own error.
+            if (process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS) && process.exitValue() == 0) {
                 throw e;
             }
         }
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (!process.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS)) {
+        if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
-            throw new IOException(command.get(command.size() - 1) + " did not end");
+            throw new IOException(command.get(command.size() - 1) + " did not exit within " + TIMEOUT_SECONDS + " s");
         }
         return new Result(process.exitValue(), output);
     }
 
-    /** The configuration's variables are for the agent alone. */
+    /** Removes the {@code PATRONI_*} variables, which may contain passwords, from a child process's environment. */
     public static void stripSecrets(Map<String, String> environment) {
         environment.keySet().removeIf(name -> name.startsWith("PATRONI_"));
     }

@@ -10,22 +10,21 @@ import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 
 /**
- * OpenSSL's way to choose cipher suites, for those of the JDK: names and groups joined by colons, {@code !} for never,
- * {@code -} for not yet, {@code +} between two for both at once. The suites of TLS 1.3 are not chosen by it there, and stay
- * here too.
+ * Selects JDK cipher suites with an OpenSSL cipher list: {@code !} excludes suites permanently, {@code -} removes them
+ * until they are added again, and {@code A+B} requires both. As in OpenSSL, TLS 1.3 is not affected.
  */
 public final class Ciphers {
 
-    /** What the JDK offers by itself is all of this, and without authentication or encryption there is nothing in it. */
+    /** The OpenSSL groups that select every default JDK suite, since all of these authenticate and encrypt. */
     private static final Set<String> ALL = Set.of("ALL", "DEFAULT", "HIGH", "TLSV1.2");
 
-    /** @param traits its name and the groups it belongs to, as OpenSSL calls them, in capitals */
+    /** A cipher suite. {@code traits} holds its OpenSSL name and groups, in upper case. */
     private record Suite(String jdkName, Set<String> traits) {}
 
     private Ciphers() {}
 
-    /** In the order of preference; empty if no suite before TLS 1.3 fits. */
-    public static List<String> chosen(String text) {
+    /** Returns the selected suites in order of preference, or an empty list if no suite older than TLS 1.3 matches. */
+    public static List<String> select(String text) {
         List<String> offered = offered();
         List<Suite> older = offered.stream()
                 .filter(name -> name.contains("_WITH_"))
@@ -33,15 +32,15 @@ public final class Ciphers {
                 .toList();
         List<Suite> chosen = new ArrayList<>();
         Set<Suite> banned = new HashSet<>();
-        for (String word : text.toUpperCase(Locale.ROOT).split("[:, ;]+")) {
-            char first = word.isEmpty() ? '@' : word.charAt(0);
+        for (String token : text.toUpperCase(Locale.ROOT).split("[:, ;]+")) {
+            char first = token.isEmpty() ? '@' : token.charAt(0);
             if (first == '@') {
-                // An order or a level, which are the JDK's own business.
+                // Ignore @STRENGTH and @SECLEVEL; the JDK applies its own order and security level.
                 continue;
             }
             boolean marked = first == '!' || first == '-' || first == '+';
             List<Suite> meant = older.stream()
-                    .filter(suite -> fits(suite, marked ? word.substring(1) : word))
+                    .filter(suite -> matches(suite, marked ? token.substring(1) : token))
                     .toList();
             switch (first) {
                 case '!' -> {
@@ -72,15 +71,15 @@ public final class Ciphers {
         try {
             return List.of(SSLContext.getDefault().getDefaultSSLParameters().getCipherSuites());
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has TLS", e);
+            throw new IllegalStateException("this JVM has no default TLS context", e);
         }
     }
 
-    private static boolean fits(Suite suite, String word) {
-        return ALL.contains(word) || Stream.of(word.split("\\+")).allMatch(suite.traits()::contains);
+    private static boolean matches(Suite suite, String token) {
+        return ALL.contains(token) || Stream.of(token.split("\\+")).allMatch(suite.traits()::contains);
     }
 
-    /** Such as {@code TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384}, which is {@code ECDHE-RSA-AES256-GCM-SHA384} there. */
+    /** Derives the OpenSSL name and groups: {@code TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384} becomes {@code ECDHE-RSA-AES256-GCM-SHA384}. */
     private static Suite suite(String jdkName) {
         String[] halves = jdkName.substring("TLS_".length()).split("_WITH_");
         String exchange = halves[0];

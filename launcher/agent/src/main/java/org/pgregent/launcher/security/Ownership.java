@@ -7,8 +7,8 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Whether another account could change a file that this process is going to run or to obey: it must belong to root or to this
- * process's user, be closed to all others' writing, and so must the folders above it. A process of root trusts root alone.
+ * Checks that no other user can modify a file that this process will execute or trust. The file and its parent
+ * directories must belong to root or the current user and must not be writable by others.
  */
 public final class Ownership {
 
@@ -16,45 +16,45 @@ public final class Ownership {
     private static final int GROUP_WRITES = 0020;
     private static final int OTHERS_WRITE = 0002;
 
-    private final int self;
+    private final int trustedUid;
 
-    /** @param self the user to trust besides root */
-    public Ownership(int self) {
-        this.self = self;
+    public Ownership(int trustedUid) {
+        this.trustedUid = trustedUid;
     }
 
     public static Ownership ofThisProcess() throws IOException {
         return new Ownership((Integer) Files.getAttribute(Path.of("/proc/self"), "unix:uid"));
     }
 
-    /** What is wrong with it, and the remedy. */
-    public Optional<String> objection(Path file) throws IOException {
+    public Optional<String> findProblem(Path file) throws IOException {
         Path real = file.toRealPath();
-        Optional<String> own = objection(real, GROUP_WRITES | OTHERS_WRITE);
+        Optional<String> own = findProblem(real, GROUP_WRITES | OTHERS_WRITE);
         for (Path above = real.getParent(); own.isEmpty() && above != null; above = above.getParent()) {
-            // Distributions give groups to their folders; and where a sticky bit is, only owners move things.
-            own = isSticky(above) ? objection(above, 0) : objection(above, OTHERS_WRITE);
+            // Parent directories may be group-writable, as some distributions make them. Sticky ones may even be
+            // world-writable, because only the owner can replace a file there.
+            own = isSticky(above) ? findProblem(above, 0) : findProblem(above, OTHERS_WRITE);
         }
         return own;
     }
 
-    private Optional<String> objection(Path file, int forbidden) throws IOException {
+    private Optional<String> findProblem(Path file, int forbidden) throws IOException {
         int owner = (Integer) Files.getAttribute(file, "unix:uid", LinkOption.NOFOLLOW_LINKS);
-        if (owner != 0 && owner != self) {
+        if (owner != 0 && owner != trustedUid) {
             return Optional.of(file + " belongs to the user " + Files.getOwner(file, LinkOption.NOFOLLOW_LINKS)
-                    + ", who could make this agent run anything: chown it to root"
-                    + (self == 0 ? "" : ", or to the user this agent runs as"));
+                    + ", who could make this agent execute arbitrary code: chown it to root"
+                    + (trustedUid == 0 ? "" : ", or to the user this agent runs as"));
         }
         if ((mode(file) & forbidden) != 0) {
-            return Optional.of(file + " can be written to by others than its owner (mode "
-                    + Integer.toOctalString(mode(file) & 07777) + "), who could make this agent run anything: chmod "
+            return Optional.of(file + " is writable by users other than its owner (mode "
+                    + Integer.toOctalString(mode(file) & 07777)
+                    + "), who could make this agent execute arbitrary code: chmod "
                     + ((forbidden & GROUP_WRITES) == 0 ? "o-w" : "go-w") + " it");
         }
         return Optional.empty();
     }
 
-    private static boolean isSticky(Path folder) throws IOException {
-        return (mode(folder) & STICKY) != 0;
+    private static boolean isSticky(Path directory) throws IOException {
+        return (mode(directory) & STICKY) != 0;
     }
 
     private static int mode(Path file) throws IOException {

@@ -1,2 +1,2 @@
-/** Users, owners of files, and ciphers: what others on this machine or on the network may do with this process. */
+/** User switching, file ownership checks and TLS cipher selection. Internal API. */
 package org.pgregent.launcher.security;

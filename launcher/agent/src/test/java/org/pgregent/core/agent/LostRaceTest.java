@@ -17,19 +17,21 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Clock;
-import org.pgregent.core.port.Deadman;
 import org.pgregent.core.port.Failsafe;
+import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.core.port.Tasks;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
-import org.pgregent.launcher.Logged;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.launcher.LogCapture;
 import org.pgregent.pg.process.BootClock;
 
-/** This test of the core is here because the core's own tests have no log to read. */
+/**
+ * Tests the log line for a lost leader race. The test is in this module because ha-core's tests cannot capture the log.
+ */
 class LostRaceTest {
 
     private static final Duration CALL = Duration.ofSeconds(3);
@@ -42,9 +44,9 @@ class LostRaceTest {
     }
 
     @Test
-    void theLoserOfTheLeaderKeyLogsPatronisLine() throws Exception {
+    void losingTheLeaderRaceLogsPatronisMessage() throws Exception {
         ClusterLayout layout = new ClusterLayout("/service/main");
-        MemoryDcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
+        MemoryDcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
         dcs.put(layout.leader(), "n2".getBytes(StandardCharsets.UTF_8), Expect.absent(), Optional.empty(), CALL);
         Settings settings = Settings.from(new DynamicConfig(Map.of()), Duration.ofSeconds(20));
         Clock clock = new BootClock();
@@ -66,28 +68,29 @@ class LostRaceTest {
                 new Class<?>[] {Failsafe.class},
                 (proxy, method, arguments) -> Map.of());
         FailsafeKeeper failsafe = new FailsafeKeeper(() -> local, nothingNoted, clock, waker);
-        Effects effects = new Effects(
+        ActionExecutor effects = new ActionExecutor(
                 local,
                 dcs,
                 layout,
-                new GuardKeeper(unused(Deadman.class), lease, failsafe),
+                new GuardKeeper(unused(Guard.class), lease, failsafe),
                 lease,
                 new PeerKeeper(unused(Peers.class), clock, waker),
                 failsafe,
-                new PostgresWork(
+                new PostgresTasks(
                         unused(Postgres.class),
                         unused(Scripts.class),
                         new TaskRunner(unused(Tasks.class), clock, waker),
                         lease,
                         clock,
                         LastMomentCheck::rightAndGuard),
-                new OrderBoard(waker));
-        Budget budget = new Budget(clock, () -> WriteRight.NONE);
+                new PendingRequests(waker));
+        CycleBudget budget = new CycleBudget(clock, () -> WriteRight.NONE);
         budget.begin(settings, CALL);
-        try (Logged log = new Logged()) {
+        try (LogCapture log = new LogCapture()) {
             assertThat(effects.run(
                             new Action.AcquireLeadership(),
-                            new Effects.Context(ClusterView.UNKNOWN, settings, new DynamicConfig(Map.of()), budget)))
+                            new ActionExecutor.Context(
+                                    ClusterView.UNKNOWN, settings, new DynamicConfig(Map.of()), budget)))
                     .isFalse();
             assertThat(log.lines()).singleElement().asString().startsWith("Could not take out TTL lock");
         }

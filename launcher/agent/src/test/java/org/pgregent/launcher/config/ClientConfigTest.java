@@ -11,6 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.pgregent.launcher.config.schema.ConfigException;
 
 class ClientConfigTest {
 
@@ -24,20 +25,20 @@ class ClientConfigTest {
         "a, etcd, a:2379,",
         "etcd3://[::1]:3, etcd3, [::1]:3,"
     })
-    void aStoreIsNamedByAUrl(String text, String scheme, String server, String namespace) throws ConfigException {
-        StoreUrl url = StoreUrl.parse(text);
+    void parsesADcsUrl(String text, String scheme, String server, String namespace) throws ConfigException {
+        DcsUrl url = DcsUrl.parse(text);
         assertThat(url.scheme()).isEqualTo(scheme);
         assertThat(url.server()).hasToString(server);
         assertThat(url.namespace()).isEqualTo(Optional.ofNullable(namespace));
     }
 
     @Test
-    void anUnknownSchemeIsNamed() {
-        assertThatThrownBy(() -> StoreUrl.parse("redis://a")).hasMessage("Unknown dcs scheme: redis");
+    void rejectsAnUnknownScheme() {
+        assertThatThrownBy(() -> DcsUrl.parse("redis://a")).hasMessage("Unknown dcs scheme: redis");
     }
 
     @Test
-    void theUrlTakesThePlaceOfEveryStoreAndTheRestHolds(@TempDir Path folder) throws Exception {
+    void aDcsUrlReplacesAllDcsSectionsAndKeepsOtherSettings(@TempDir Path folder) throws Exception {
         Path file = Files.writeString(folder.resolve("a.yml"), """
                 {scope: main, namespace: old, zookeeper: {hosts: ['z:1']},
                  restapi: {authentication: {username: u, password: p}}}""");
@@ -52,7 +53,7 @@ class ClientConfigTest {
     }
 
     @Test
-    void theCommandsOwnCredentialsComeFirst() throws ConfigException {
+    void ctlCredentialsOverrideRestApiCredentials() throws ConfigException {
         Map<String, String> variables = Map.of(
                 "PATRONI_CTL_USERNAME", "c",
                 "PATRONI_CTL_PASSWORD", "d",
@@ -64,7 +65,7 @@ class ClientConfigTest {
     }
 
     @Test
-    void nothingIsNeededToAskAMember() throws ConfigException {
+    void anEmptyConfigurationIsValid() throws ConfigException {
         ClientConfig config = ClientConfig.read(Optional.empty(), Map.of(), Optional.empty());
         assertThat(config.scope()).isEmpty();
         assertThat(config.credentials()).isEmpty();

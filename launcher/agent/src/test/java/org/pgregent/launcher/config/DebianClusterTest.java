@@ -13,35 +13,37 @@ import org.junit.jupiter.api.io.TempDir;
 class DebianClusterTest {
 
     @TempDir
-    Path folder;
+    Path directory;
 
     private Path all;
     private Path main;
     private Path data;
 
     @BeforeEach
-    void asDebianMakesIt() throws IOException {
-        all = folder.resolve("etc/postgresql");
+    void createDebianLayout() throws IOException {
+        all = directory.resolve("etc/postgresql");
         main = Files.createDirectories(all.resolve("15/main"));
-        data = Files.createDirectories(folder.resolve("lib/15/main"));
+        data = Files.createDirectories(directory.resolve("lib/15/main"));
         Files.writeString(main.resolve("start.conf"), "# Automatic startup configuration\n\nauto\n");
         Files.writeString(
                 main.resolve("postgresql.conf"), "#data_directory = 'x'\ndata_directory = '" + data + "'\t# use\n");
     }
 
     @Test
-    void aFolderThatDebianStartsIsNamed() {
-        assertThat(DebianCluster.alsoStarts(all, data, Optional.empty()))
+    void warnsIfDebianAlsoStartsTheDataDirectory() {
+        assertThat(DebianCluster.autostartWarning(all, data, Optional.empty()))
                 .hasValueSatisfying(line -> assertThat(line).contains(main + "/start.conf", "manual"));
-        assertThat(DebianCluster.alsoStarts(all, folder, Optional.of(main))).isPresent();
+        assertThat(DebianCluster.autostartWarning(all, directory, Optional.of(main)))
+                .isPresent();
     }
 
     @Test
-    void otherFoldersGetNoWarning() throws IOException {
-        assertThat(DebianCluster.alsoStarts(all, folder, Optional.empty())).isEmpty();
-        assertThat(DebianCluster.alsoStarts(folder.resolve("nothing"), data, Optional.empty()))
+    void otherDirectoriesGetNoWarning() throws IOException {
+        assertThat(DebianCluster.autostartWarning(all, directory, Optional.empty()))
+                .isEmpty();
+        assertThat(DebianCluster.autostartWarning(directory.resolve("nothing"), data, Optional.empty()))
                 .isEmpty();
         Files.writeString(main.resolve("start.conf"), "manual\n");
-        assertThat(DebianCluster.alsoStarts(all, data, Optional.of(main))).isEmpty();
+        assertThat(DebianCluster.autostartWarning(all, data, Optional.of(main))).isEmpty();
     }
 }

@@ -17,6 +17,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 import org.pgregent.pg.WatchdogConfig;
@@ -25,7 +26,7 @@ import org.pgregent.pg.config.PgConfig.HostPort;
 
 class LauncherConfigTest {
 
-    private static final String LEAST = """
+    private static final String MINIMAL = """
             scope: main
             name: node1
             restapi: {listen: '10.0.0.1:8008'}
@@ -82,38 +83,38 @@ class LauncherConfigTest {
             """;
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private LauncherConfig read(String yaml, Map<String, String> environment) throws ConfigException, IOException {
-        Path file = Files.writeString(folder.resolve("node.yml"), yaml);
+        Path file = Files.writeString(directory.resolve("node.yml"), yaml);
         ProviderCatalog catalog = ProviderCatalog.of(List.of(new StubProvider("zookeeper"), new StubProvider("etcd")));
         return LauncherConfig.read(file, environment, catalog);
     }
 
     @Test
     void hasDefaults() throws ConfigException, IOException {
-        LauncherConfig config = read(LEAST, Map.of());
+        LauncherConfig config = read(MINIMAL, Map.of());
 
         assertThat(config.basePath()).isEqualTo("/service/main");
         assertThat(config.connUrl()).isEqualTo("postgres://10.0.0.1:5432/postgres");
         assertThat(config.rest().apiUrl()).isEqualTo("http://10.0.0.1:8008/patroni");
         assertThat(config.bootstrap()).isEmpty();
         assertThat(config.tags().all()).isEmpty();
-        assertThat(config.store().section()).isEqualTo("zookeeper");
-        assertThat(config.own().stateDir()).isEqualTo(Path.of("/srv/pg/.main.regent"));
-        assertThat(config.own().minimumTtl()).isEqualTo(Duration.ofSeconds(20));
+        assertThat(config.dcs().section()).isEqualTo("zookeeper");
+        assertThat(config.regent().stateDir()).isEqualTo(Path.of("/srv/pg/.main.regent"));
+        assertThat(config.regent().minimumTtl()).isEqualTo(Duration.ofSeconds(20));
         PgConfig postgres = config.postgres();
-        assertThat(postgres.folders().configDir()).isEqualTo(Path.of("/srv/pg/main"));
+        assertThat(postgres.directories().configDir()).isEqualTo(Path.of("/srv/pg/main"));
         assertThat(postgres.authentication().rewind())
                 .isEqualTo(postgres.authentication().superuser());
         assertThat(config.proxyUrl()).isEmpty();
         assertThat(config.postgresql()).isEmpty();
-        assertThat(postgres.folders().pgpass().getFileName()).hasToString("pgpass");
+        assertThat(postgres.directories().pgpass().getFileName()).hasToString("pgpass");
     }
 
     @Test
-    void aWayToCloneThatOnlyTheClusterNamesIsDescribedHere() throws ConfigException, IOException {
-        LauncherConfig config = read(LEAST + "  wal_g: {command: fetch}\n  basebackup: [progress]\n", Map.of());
+    void aReplicaMethodListedInTheDcsCanBeDefinedLocally() throws ConfigException, IOException {
+        LauncherConfig config = read(MINIMAL + "  wal_g: {command: fetch}\n  basebackup: [progress]\n", Map.of());
         DynamicConfig clusters = new DynamicConfig(
                 Map.of("postgresql", Map.of("create_replica_methods", List.of("wal_g", "basebackup"))));
 
@@ -122,10 +123,10 @@ class LauncherConfigTest {
         assertThat(both).containsEntry("basebackup", List.of("progress")).doesNotContainKey("authentication");
     }
 
-    /** The cluster's configuration can name any database, too. */
+    /** The database name is percent-encoded in conn_url, because it may contain any character. */
     @Test
-    void aDatabaseWithABlankIsPublishedSoThatOthersCanReadIt() throws ConfigException, IOException {
-        LauncherConfig config = read(LEAST + "  database: my 50% db\n  proxy_address: far:6432\n", Map.of());
+    void theDatabaseNameIsPercentEncodedInConnUrl() throws ConfigException, IOException {
+        LauncherConfig config = read(MINIMAL + "  database: my 50% db\n  proxy_address: far:6432\n", Map.of());
 
         assertThat(config.connUrl()).isEqualTo("postgres://10.0.0.1:5432/my%2050%25%20db");
         assertThat(config.proxyUrl()).contains("postgres://far:6432/my%2050%25%20db");
@@ -143,13 +144,13 @@ class LauncherConfigTest {
         assertThat(config.connUrl()).isEqualTo("postgres://db1.example.org:5433/app");
         assertThat(config.proxyUrl()).contains("postgres://[fd00::2]:6432/app");
         assertThat(config.rest().apiUrl()).isEqualTo("http://[fd00::1]:8008/patroni");
-        assertThat(config.rest().rights().credentials()).contains("admin:s3cret");
+        assertThat(config.rest().accessRules().credentials()).contains("admin:s3cret");
         assertThat(config.rest().threads()).isEqualTo(7);
         assertThat(config.rest().headers().plain()).containsEntry("X-Cluster", "main");
         assertThat(config.bootstrap()).contains(Map.of("ttl", 20, "postgresql", Map.of("use_pg_rewind", true)));
         assertThat(config.tags().all()).containsExactly(Map.entry("clonefrom", true), Map.entry("rack", 7));
-        assertThat(config.own())
-                .isEqualTo(new OwnSection(Path.of("/srv/state"), Duration.ofSeconds(6), Optional.of("pg")));
+        assertThat(config.regent())
+                .isEqualTo(new RegentSection(Path.of("/srv/state"), Duration.ofSeconds(6), Optional.of("pg")));
         PgConfig postgres = config.postgres();
         assertThat(postgres.network().listen()).containsExactly("127.0.0.1", "10.0.0.1");
         assertThat(postgres.network().connect()).isEqualTo(new HostPort("db1.example.org", 5433));
@@ -164,7 +165,7 @@ class LauncherConfigTest {
                 .containsOnly(Map.entry("sslmode", "require"), Map.entry("krbsrvname", "pg"));
         assertThat(postgres.authentication().replication().options()).containsEntry("require_auth", "");
         assertThat(postgres.authentication().rewind().username()).isEqualTo("rew");
-        assertThat(postgres.folders().binNames()).containsEntry("postgres", "postgres15");
+        assertThat(postgres.directories().binNames()).containsEntry("postgres", "postgres15");
         assertThat(postgres.pgHba()).containsExactly("host all all all scram-sha-256");
         assertThat(postgres.recoveryConf()).containsEntry("restore_command", "cp a b");
     }
@@ -172,7 +173,7 @@ class LauncherConfigTest {
     @Test
     void environmentWinsOverTheFile() throws ConfigException, IOException {
         LauncherConfig config = read(
-                LEAST,
+                MINIMAL,
                 Map.of(
                         "PATRONI_NAME",
                         "other",
@@ -186,11 +187,11 @@ class LauncherConfigTest {
         assertThat(config.name().value()).isEqualTo("other");
         assertThat(config.postgres().authentication().superuser().password()).contains("pw");
         assertThat(config.rest().listen()).hasToString("10.0.0.1:8008");
-        assertThat(config.postgres().folders().dataDir()).isEqualTo(Path.of("/x/y"));
+        assertThat(config.postgres().directories().dataDir()).isEqualTo(Path.of("/x/y"));
     }
 
     @Test
-    void tellsAllErrorsTogetherAndNoSecret() {
+    void reportsAllErrorsAtOnceWithoutSecrets() {
         ConfigException refused = catchThrowableOfType(ConfigException.class, () -> read("""
                 scope: a/b
                 restapi: {listen: nowhere}
@@ -213,23 +214,24 @@ class LauncherConfigTest {
                 .anySatisfy(
                         p -> assertThat(p).startsWith("postgresql.data_dir '~/data' begins with ~, which only a shell"))
                 .anySatisfy(p -> assertThat(p).startsWith("postgresql.pg_ctl_timeout 'soon' is not an integer"))
-                .anySatisfy(p -> assertThat(p).startsWith("postgresql.basebackup has 'pgdata', which is this agent's"))
+                .anySatisfy(p ->
+                        assertThat(p).startsWith("postgresql.basebackup has 'pgdata', which is reserved for the agent"))
                 .anySatisfy(p -> assertThat(p).startsWith("postgresql.parameters '[a]' is not a dictionary"))
                 .anySatisfy(p -> assertThat(p).startsWith("postgresql.authentication.superuser.password '(hidden)'"))
                 .anySatisfy(
                         p -> assertThat(p).startsWith("postgresql.authentication.replication.username is not defined"))
                 .anySatisfy(p -> assertThat(p).startsWith("regent.minimum_ttl '0' "))
-                .anySatisfy(p -> assertThat(p)
-                        .startsWith("no section of a consensus store is there: add one of etcd, zookeeper"))
+                .anySatisfy(
+                        p -> assertThat(p).startsWith("no DCS is configured: add one of the sections etcd, zookeeper"))
                 .noneSatisfy(p -> assertThat(p).contains("s3cret"));
     }
 
-    /** Many tutorials use a relative path. */
+    /** Relative paths must work because many tutorials use a relative data_dir. */
     @Test
-    void aRelativePathIsSeenFromWhereTheAgentWasStarted() throws Exception {
-        LauncherConfig config = read(LEAST.replace("/srv/pg/main", "data/pg"), Map.of());
+    void aRelativePathIsResolvedAgainstTheWorkingDirectory() throws Exception {
+        LauncherConfig config = read(MINIMAL.replace("/srv/pg/main", "data/pg"), Map.of());
 
-        assertThat(config.postgres().folders().dataDir())
+        assertThat(config.postgres().directories().dataDir())
                 .isEqualTo(Path.of(System.getProperty("user.dir"), "data", "pg"));
     }
 
@@ -239,46 +241,46 @@ class LauncherConfigTest {
                 ConfigException.class, () -> read("scope: main\npassword: [s3cret\nx: 'y", Map.of()));
 
         assertThat(refused)
-                .hasMessageContaining("is not YAML at line")
+                .hasMessageContaining("is not valid YAML at line")
                 .message()
                 .doesNotContain("s3cret");
     }
 
     @Test
     void readsTheWatchdogSection() throws ConfigException, IOException {
-        assertThat(read(LEAST, Map.of()).watchdog())
+        assertThat(read(MINIMAL, Map.of()).watchdog())
                 .isEqualTo(new WatchdogConfig(WatchdogConfig.Mode.AUTOMATIC, Path.of("/dev/watchdog"), 5, false));
         String all = "watchdog: {mode: require, device: /dev/else, safety_margin: -1, driver: testing}\n";
-        LauncherConfig required = read(LEAST + all, Map.of());
+        LauncherConfig required = read(MINIMAL + all, Map.of());
         assertThat(required.watchdog())
                 .isEqualTo(new WatchdogConfig(WatchdogConfig.Mode.REQUIRED, Path.of("/dev/else"), -1, true));
         assertThat(WatchdogSection.onThisHost(required.document()).orElseThrow().line())
                 .startsWith("watchdog.device /dev/else does not exist: ");
         for (String off : List.of("off", "'off'", "false", "disabled")) {
             WatchdogConfig watchdog =
-                    read(LEAST + "watchdog: {mode: " + off + "}\n", Map.of()).watchdog();
+                    read(MINIMAL + "watchdog: {mode: " + off + "}\n", Map.of()).watchdog();
             assertThat(watchdog.mode()).as(off).isEqualTo(WatchdogConfig.Mode.OFF);
         }
     }
 
     @Test
-    void aTtlBelowWhatTheStoreCanKeepIsRefused() {
-        ConfigException refused =
-                catchThrowableOfType(ConfigException.class, () -> read(LEAST + "regent: {minimum_ttl: 3}\n", Map.of()));
+    void rejectsATtlBelowTheDcsMinimum() {
+        ConfigException refused = catchThrowableOfType(
+                ConfigException.class, () -> read(MINIMAL + "regent: {minimum_ttl: 3}\n", Map.of()));
 
         assertThat(refused)
-                .hasMessageContaining("regent.minimum_ttl '3' is below what zookeeper can keep")
+                .hasMessageContaining("regent.minimum_ttl '3' is below the shortest ttl that zookeeper supports")
                 .hasMessageContaining("at least 5");
     }
 
     @Test
-    void mergesTheFilesOfAFolder() throws ConfigException, IOException {
-        Files.writeString(folder.resolve("10.yml"), LEAST);
-        Files.writeString(folder.resolve("20.yaml"), "name: later\npostgresql: {parameters: {fsync: on}}\n");
-        Files.writeString(folder.resolve("ignored.txt"), "name: never\n");
+    void mergesTheFilesOfADirectory() throws ConfigException, IOException {
+        Files.writeString(directory.resolve("10.yml"), MINIMAL);
+        Files.writeString(directory.resolve("20.yaml"), "name: later\npostgresql: {parameters: {fsync: on}}\n");
+        Files.writeString(directory.resolve("ignored.txt"), "name: never\n");
 
         LauncherConfig config =
-                LauncherConfig.read(folder, Map.of(), ProviderCatalog.of(List.of(new StubProvider("zookeeper"))));
+                LauncherConfig.read(directory, Map.of(), ProviderCatalog.of(List.of(new StubProvider("zookeeper"))));
 
         assertThat(config.name().value()).isEqualTo("later");
         assertThat(config.postgres().parameters()).containsEntry("fsync", "on");

@@ -13,25 +13,28 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.launcher.Logged;
+import org.pgregent.launcher.LogCapture;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 import org.pgregent.pg.config.PgConfig;
 
 /**
- * Which values of the section {@code postgresql} a node takes from the cluster's configuration, and which of its own override
- * them.
+ * Tests which {@code postgresql} settings a node takes from the dynamic configuration in the DCS, and which local
+ * settings override them.
  */
 class ServerConfigTest {
 
-    private static final Document FILE = LeastFile.document().with(List.of("postgresql", "database"), "own", "file");
+    private static final Document FILE =
+            MinimalConfig.document().with(List.of("postgresql", "database"), "own", "file");
 
     @TempDir
     static Path programs;
 
     private static String binDir;
 
-    private static final Map<String, Object> CLUSTERS = Map.of(
+    private static final Map<String, Object> DYNAMIC = Map.of(
             "bin_name",
             Map.of("pg_rewind", "rewind15"),
             "config_base_name",
@@ -45,7 +48,7 @@ class ServerConfigTest {
             "use_unix_socket_repl",
             "on");
 
-    private final List<PgConfig> taken = new ArrayList<>();
+    private final List<PgConfig> applied = new ArrayList<>();
     private final List<String> published = new ArrayList<>();
     private boolean listens = true;
 
@@ -64,21 +67,21 @@ class ServerConfigTest {
         return new ServerConfig(
                 read(FILE),
                 new DynamicConfig(Map.of("postgresql", clusters)),
-                taken::add,
+                applied::add,
                 () -> listens,
                 config -> published.add(config.connUrl()));
     }
 
     @Test
-    void theClustersKeysHoldFromTheStartWhereTheNodeHasNone() throws Exception {
-        Map<String, Object> clusters = new LinkedHashMap<>(CLUSTERS);
+    void dynamicSettingsApplyAtStartupUnlessSetLocally() throws Exception {
+        Map<String, Object> clusters = new LinkedHashMap<>(DYNAMIC);
         clusters.put("bin_dir", binDir);
-        PgConfig postgres =
-                ClustersKeys.under(read(FILE), ClustersKeys.all(clusters)).postgres();
+        PgConfig postgres = ClusterWideDefaults.applyTo(read(FILE), ClusterWideDefaults.all(clusters))
+                .postgres();
 
-        assertThat(postgres.folders().binDir()).contains(programs);
-        assertThat(postgres.folders().binNames()).containsEntry("pg_rewind", "rewind15");
-        assertThat(postgres.folders().confName()).isEqualTo("ours");
+        assertThat(postgres.directories().binDir()).contains(programs);
+        assertThat(postgres.directories().binNames()).containsEntry("pg_rewind", "rewind15");
+        assertThat(postgres.directories().confName()).isEqualTo("ours");
         assertThat(postgres.network().socket()).isTrue();
         assertThat(postgres.network().replicationSocket()).isTrue();
         assertThat(postgres.authentication().superuser().options()).containsEntry("krbsrvname", "pg");
@@ -100,36 +103,37 @@ class ServerConfigTest {
                 "b:9");
 
         LauncherConfig own = read(FILE);
-        assertThat(ClustersKeys.under(own, ClustersKeys.all(foreign))).isEqualTo(own);
+        assertThat(ClusterWideDefaults.applyTo(own, ClusterWideDefaults.all(foreign)))
+                .isEqualTo(own);
     }
 
     @Test
-    void aChangeInTheClusterIsTakenOverOnce() throws Exception {
+    void aDynamicChangeIsAppliedOnce() throws Exception {
         ServerConfig config = startedWith(Map.of());
-        config.cluster(Map.of());
-        assertThat(taken).isEmpty();
+        config.applyDynamic(Map.of());
+        assertThat(applied).isEmpty();
 
-        config.cluster(Map.of("bin_dir", binDir));
-        config.cluster(Map.of("bin_dir", binDir, "use_slots", true));
-        assertThat(taken)
-                .singleElement()
-                .satisfies(postgres -> assertThat(postgres.folders().binDir()).contains(programs));
+        config.applyDynamic(Map.of("bin_dir", binDir));
+        config.applyDynamic(Map.of("bin_dir", binDir, "use_slots", true));
+        assertThat(applied).singleElement().satisfies(postgres -> assertThat(
+                        postgres.directories().binDir())
+                .contains(programs));
     }
 
     @Test
-    void aFolderWithoutAServerIsNotTakenFromTheCluster() throws Exception {
+    void aDynamicBinDirWithoutPostgresIsIgnored() throws Exception {
         ServerConfig config = startedWith(Map.of("bin_dir", binDir));
-        try (Logged log = new Logged()) {
-            config.cluster(Map.of("bin_dir", "/typo", "krbsrvname", "pg"));
+        try (LogCapture log = new LogCapture()) {
+            config.applyDynamic(Map.of("bin_dir", "/typo", "krbsrvname", "pg"));
             assertThat(log.lines()).singleElement().asString().contains("no program postgres", "/typo");
         }
-        assertThat(taken).singleElement().satisfies(postgres -> {
-            assertThat(postgres.folders().binDir()).as("as before").contains(programs);
+        assertThat(applied).singleElement().satisfies(postgres -> {
+            assertThat(postgres.directories().binDir()).as("as before").contains(programs);
             assertThat(postgres.authentication().superuser().options()).containsEntry("krbsrvname", "pg");
         });
-        assertThat(ClustersKeys.under(read(FILE), Map.of("bin_dir", "/typo"))
+        assertThat(ClusterWideDefaults.applyTo(read(FILE), Map.of("bin_dir", "/typo"))
                         .postgres()
-                        .folders()
+                        .directories()
                         .binDir())
                 .as("an agent that starts")
                 .isEmpty();
@@ -138,23 +142,24 @@ class ServerConfigTest {
     @Test
     void programAndFileNamesWaitForTheAgentsRestart() throws Exception {
         ServerConfig config = startedWith(Map.of("config_base_name", "ours"));
-        try (Logged log = new Logged()) {
-            config.cluster(Map.of("config_base_name", "other", "bin_dir", binDir));
-            config.cluster(Map.of("config_base_name", "other", "bin_dir", binDir));
+        try (LogCapture log = new LogCapture()) {
+            config.applyDynamic(Map.of("config_base_name", "other", "bin_dir", binDir));
+            config.applyDynamic(Map.of("config_base_name", "other", "bin_dir", binDir));
             assertThat(log.lines()).singleElement().asString().contains("config_base_name", "restart of this agent");
         }
-        assertThat(taken)
-                .singleElement()
-                .satisfies(postgres -> assertThat(postgres.folders().confName()).isEqualTo("ours"));
+        assertThat(applied).singleElement().satisfies(postgres -> assertThat(
+                        postgres.directories().confName())
+                .isEqualTo("ours"));
     }
 
     @Test
-    void aWrongValueIsNamedAndTheOthersHold() throws Exception {
-        try (Logged log = new Logged()) {
-            PgConfig postgres = ClustersKeys.under(read(FILE), Map.of("use_unix_socket", "perhaps", "bin_dir", binDir))
+    void anInvalidValueIsLoggedAndTheOthersApply() throws Exception {
+        try (LogCapture log = new LogCapture()) {
+            PgConfig postgres = ClusterWideDefaults.applyTo(
+                            read(FILE), Map.of("use_unix_socket", "perhaps", "bin_dir", binDir))
                     .postgres();
             assertThat(log.lines()).singleElement().asString().contains("postgresql.use_unix_socket 'perhaps'");
-            assertThat(postgres.folders().binDir()).contains(programs);
+            assertThat(postgres.directories().binDir()).contains(programs);
             assertThat(postgres.network().socket()).isFalse();
         }
     }
@@ -163,16 +168,16 @@ class ServerConfigTest {
     void aNewAddressIsPublishedOnlyOnceTheServerListensThere() throws Exception {
         ServerConfig config = startedWith(Map.of());
         listens = false;
-        config.own(read(FILE.with(List.of("postgresql", "listen"), "a:7", "file")));
-        config.cluster(Map.of());
-        assertThat(taken)
+        config.local(read(FILE.with(List.of("postgresql", "listen"), "a:7", "file")));
+        config.applyDynamic(Map.of());
+        assertThat(applied)
                 .singleElement()
                 .satisfies(postgres -> assertThat(postgres.network().port()).isEqualTo(7));
         assertThat(published).isEmpty();
 
         listens = true;
-        config.cluster(Map.of());
-        config.cluster(Map.of());
+        config.applyDynamic(Map.of());
+        config.applyDynamic(Map.of());
         assertThat(published).containsExactly("postgres://a:7/own");
     }
 }

@@ -8,6 +8,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 
@@ -37,7 +39,7 @@ class WitnessConfigTest {
     @Test
     void needsNoPostgresql() throws Exception {
         WitnessConfig config = parse(witness());
-        assertThat(WitnessConfig.isAskedFor(witness())).isTrue();
+        assertThat(WitnessConfig.isWitness(witness())).isTrue();
         assertThat(config.name().value()).isEqualTo("w1");
         assertThat(config.dataDir()).isEqualTo(Path.of("/var/lib/quorum/main"));
         assertThat(config.own().stateDir()).isEqualTo(Path.of("/var/lib/quorum/.main.regent"));
@@ -56,17 +58,17 @@ class WitnessConfigTest {
     }
 
     @Test
-    void aWitnessMustBeAskedForExplicitly() throws Exception {
+    void witnessModeMustBeEnabledExplicitly() throws Exception {
         Map<String, Object> forgotten = witness();
         forgotten.remove("regent");
-        assertThat(WitnessConfig.isAskedFor(forgotten)).isFalse();
+        assertThat(WitnessConfig.isWitness(forgotten)).isFalse();
         Map<String, Object> both = witness();
         both.put("postgresql", Map.of("data_dir", "/data"));
         assertRefused(both, "regent.witness", "postgresql", "remove one");
     }
 
     @Test
-    void needsAServerOfItsOwn() {
+    void requiresAnEmbeddedDcsServer() {
         Map<String, Object> outside = witness();
         outside.put("stub", Map.of("hosts", "z1"));
         assertRefused(outside, "regent.witness", "stub.embedded");

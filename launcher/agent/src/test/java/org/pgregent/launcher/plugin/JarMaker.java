@@ -21,7 +21,11 @@ final class JarMaker {
     private final Map<String, String> resources = new LinkedHashMap<>();
     private String classPath = System.getProperty("java.class.path");
 
-    /** @param type the full name of the class */
+    /**
+     * Adds a source file.
+     *
+     * @param type the fully qualified class name
+     */
     JarMaker source(String type, String source) {
         sources.put(type.replace('.', '/') + ".java", source);
         return this;
@@ -32,7 +36,7 @@ final class JarMaker {
         return this;
     }
 
-    /** Compiles against this jar first, before the tests' own class path. */
+    /** Prepends the jar to the class path used for compilation. */
     JarMaker against(Path jar) {
         classPath = jar + ":" + classPath;
         return this;

@@ -10,25 +10,25 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.config.schema.ConfigException;
 
-/** Tests the key {@code regent.plugins}. These tests have no store on their class path. */
+/** Tests the {@code regent.plugins} setting. No DCS plug-in is on the class path of these tests. */
 class PluginCatalogTest {
 
     @TempDir
-    Path folder;
+    Path directory;
 
     private Map<String, Object> document;
 
     @BeforeEach
-    void nameIt() throws Exception {
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-        document = Map.of("scope", "main", "regent", Map.of("plugins", folder.toString()));
+    void configurePluginDirectory() throws Exception {
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        document = Map.of("scope", "main", "regent", Map.of("plugins", directory.toString()));
     }
 
     @Test
-    void aDroppedStoreIsFoundByItsSection() throws Exception {
-        PluginFolderTest.provider("\"guest\"", "1").writeTo(folder.resolve("guest.jar"));
+    void findsAnInstalledPluginByItsSection() throws Exception {
+        PluginDirectoryTest.provider("\"guest\"", "1").writeTo(directory.resolve("guest.jar"));
 
         ProviderCatalog catalog = ProviderCatalog.of(document);
         assertThat(catalog.names()).containsExactly("guest");
@@ -36,32 +36,32 @@ class PluginCatalogTest {
     }
 
     @Test
-    void twoOfOneNameAreRefusedAndBothJarsNamed() throws Exception {
-        PluginFolderTest.provider("\"guest\"", "1").writeTo(folder.resolve("a.jar"));
-        PluginFolderTest.provider("\"guest\"", "1").writeTo(folder.resolve("b.jar"));
+    void rejectsDuplicateNamesAndListsBothJars() throws Exception {
+        PluginDirectoryTest.provider("\"guest\"", "1").writeTo(directory.resolve("a.jar"));
+        PluginDirectoryTest.provider("\"guest\"", "1").writeTo(directory.resolve("b.jar"));
 
         assertThatThrownBy(() -> ProviderCatalog.of(document))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("two stores have the name guest: remove one of them")
-                .hasMessageContaining("guest (guest.Provider from " + folder.resolve("a.jar") + ")")
-                .hasMessageContaining("guest (guest.Provider from " + folder.resolve("b.jar") + ")");
+                .hasMessageContaining("two DCS providers have the name guest: remove one of them")
+                .hasMessageContaining("guest (guest.Provider from " + directory.resolve("a.jar") + ")")
+                .hasMessageContaining("guest (guest.Provider from " + directory.resolve("b.jar") + ")");
     }
 
     @Test
-    void noneAtAllIsRefusedAndTheFolderNamed() {
+    void failsWithoutAnyPluginAndNamesTheDirectory() {
         assertThatThrownBy(() -> ProviderCatalog.of(document))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("no store is on the class path or in " + folder);
+                .hasMessageContaining("no DCS provider was found on the class path or in " + directory);
     }
 
     @Test
-    void aFolderThatIsNotThereIsRefused() {
-        assertThatThrownBy(() -> ProviderCatalog.of(Map.of("regent", Map.of("plugins", folder + "/gone"))))
+    void rejectsAMissingDirectory() {
+        assertThatThrownBy(() -> ProviderCatalog.of(Map.of("regent", Map.of("plugins", directory + "/gone"))))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("regent.plugins '" + folder + "/gone' is no folder")
-                .hasMessageContaining("leave the key out");
+                .hasMessageContaining("regent.plugins '" + directory + "/gone' is not a directory")
+                .hasMessageContaining("remove the key");
         assertThatThrownBy(() -> ProviderCatalog.of(Map.of("regent", Map.of("plugins", "here"))))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("regent.plugins 'here' is no folder");
+                .hasMessageContaining("regent.plugins 'here' is not a directory");
     }
 }

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.config.schema.ConfigException;
 
 class ProviderCatalogTest {
 
@@ -20,18 +20,18 @@ class ProviderCatalogTest {
     }
 
     @Test
-    void refusesToStartWithoutAny() {
+    void failsWithoutAnyProvider() {
         assertThatThrownBy(() -> ProviderCatalog.of(List.of()))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("no store is on the class path");
+                .hasMessageContaining("no DCS provider was found on the class path");
     }
 
     @Test
-    void refusesTwoOfOneNameAndListsThem() {
+    void rejectsDuplicateNamesAndListsTheProviders() {
         assertThatThrownBy(() -> ProviderCatalog.of(
                         List.of(new StubProvider("etcd"), new StubProvider("etcd"), new StubProvider("consul"))))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("two stores have the name etcd")
+                .hasMessageContaining("two DCS providers have the name etcd")
                 .hasMessageContaining("consul (" + StubProvider.class.getName() + " from the class path)");
     }
 }

@@ -7,7 +7,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
-/** A provider that can be found but never connects. */
+/** A DCS provider that can be registered under any name and always fails to connect. */
 public final class StubProvider implements DcsProvider {
 
     private final String name;

@@ -13,18 +13,18 @@ import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsSnapshot.Entry;
 import org.pgregent.dcs.spi.Version;
 
-/** Answers that were captured from a Patroni cluster. */
-final class Captured {
+/** Loads REST responses and DCS contents that were captured from a Patroni cluster. */
+public final class Captured {
 
     private Captured() {}
 
-    static String text(String file) throws IOException {
+    public static String text(String file) throws IOException {
         try (InputStream in = Captured.class.getResourceAsStream("/captured/" + file)) {
             return new String(in.readAllBytes(), StandardCharsets.UTF_8).stripTrailing();
         }
     }
 
-    static ClusterView store(String situation) throws IOException {
+    static ClusterView cluster(String situation) throws IOException {
         Map<String, Object> keys = Json.object(text(situation + "-store.json")).orElseThrow();
         TreeMap<String, Entry> entries = new TreeMap<>();
         keys.forEach((key, value) -> entries.put(

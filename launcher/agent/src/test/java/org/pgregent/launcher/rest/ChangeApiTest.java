@@ -19,29 +19,31 @@ import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
-/** Which clients may change something, and which requests are refused before their body is read. */
+/**
+ * Tests which clients may call the modifying REST endpoints, and which requests are rejected before their body is read.
+ */
 class ChangeApiTest {
 
     private static final String BODY = "{\"leader\": \"n0\", \"candidate\": \"n1\"}";
-    private final ClusterLayout layout = new ClusterLayout(FakeDesk.BASE);
-    private final Dcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
-    private final FakeNode node = new FakeNode();
-    private FakeDesk desk;
+    private final ClusterLayout layout = new ClusterLayout(FakeClusterOperations.BASE);
+    private final Dcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
+    private final FakeNodeOperations node = new FakeNodeOperations();
+    private FakeClusterOperations operations;
 
     @BeforeEach
-    void threeNodesOfWhichTwoAnswer() throws IOException {
-        desk = new FakeDesk("01-three-nodes-store.json");
-        desk.answers("n1", Map.of(), false);
-        desk.course = second -> desk.set("leader", "n1");
+    void setUpCluster() throws IOException {
+        operations = new FakeClusterOperations("01-three-nodes-store.json");
+        operations.answers("n1", Map.of(), false);
+        operations.onWait = second -> operations.set("leader", "n1");
     }
 
     private ChangeApi api(Optional<String> credentials, boolean allowAll) {
         return new ChangeApi(
-                new Access(desk::read, credentials, allowAll),
-                new HandoverApi(desk, Duration.ofSeconds(20)),
+                new AccessControl(operations::read, credentials, allowAll),
+                new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
                 new OperationsApi(node));
     }
@@ -64,14 +66,14 @@ class ChangeApiTest {
     @Test
     void withoutAPasswordThisHostAndTheMembersMayMakeChanges() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
-        desk.set("members/n9", "{\"api_url\": \"http://192.0.2.9:8008/patroni\"}");
+        operations.set("members/n9", "{\"api_url\": \"http://192.0.2.9:8008/patroni\"}");
 
         assertThat(post(api, "192.0.2.1", Optional.empty())).isEqualTo("403 Access is denied");
-        assertThat(desk.failover()).isEmpty();
+        assertThat(operations.failover()).isEmpty();
         assertThat(post(api, "192.0.2.9", Optional.empty())).startsWith("200 ");
-        desk.set("leader", "n0");
+        operations.set("leader", "n0");
         assertThat(post(api, "127.0.0.1", Optional.empty())).startsWith("200 ");
-        desk.set("leader", "n0");
+        operations.set("leader", "n0");
         assertThat(post(api, "::1", Optional.empty())).startsWith("200 ");
     }
 
@@ -91,7 +93,7 @@ class ChangeApiTest {
                 List.of(basic("admin:"), basic("admin:gehe:in"), basic(""), Optional.of("Basic ?"))) {
             assertThat(post(api, "127.0.0.1", wrong)).isEqualTo("401 not authenticated");
         }
-        assertThat(desk.failover()).isEmpty();
+        assertThat(operations.failover()).isEmpty();
         assertThat(post(api, "192.0.2.1", basic("admin:gehe:im"))).startsWith("200 ");
     }
 
@@ -109,16 +111,19 @@ class ChangeApiTest {
                         .isEqualTo(400);
             }
         }
-        assertThat(desk.failover()).isEmpty();
+        assertThat(operations.failover()).isEmpty();
     }
 
-    /** Sends requests that would change something, without the right to do so. Nothing may change, and no body may be read. */
+    /**
+     * Sends unauthorized requests to the modifying endpoints. The DCS must not change, and no request body may be read.
+     */
     @Test
     void aRefusedCallerChangesNothing() throws Exception {
         byte[] before = "{\"ttl\": 30}".getBytes(StandardCharsets.UTF_8);
         dcs.put(layout.config(), before, Expect.anything(), Optional.empty(), Duration.ofSeconds(1));
-        desk.order(new FailoverRequest(Optional.of("n0"), Optional.empty(), Optional.of("2037-01-01T00:00:00+00:00")));
-        String ordered = desk.failover();
+        operations.writeFailoverRequest(
+                new FailoverRequest(Optional.of("n0"), Optional.empty(), Optional.of("2037-01-01T00:00:00+00:00")));
+        String ordered = operations.failover();
         AtomicInteger read = new AtomicInteger();
         ChangeApi.Body body = () -> {
             read.incrementAndGet();
@@ -137,7 +142,7 @@ class ChangeApiTest {
             }
         }
         assertThat(read).hasValue(0);
-        assertThat(desk.failover()).isEqualTo(ordered);
+        assertThat(operations.failover()).isEqualTo(ordered);
         assertThat(dcs.readAll(layout.base(), Duration.ofSeconds(1))
                         .get(layout.config())
                         .orElseThrow()
@@ -145,9 +150,12 @@ class ChangeApiTest {
                 .isEqualTo(before);
     }
 
-    /** The answers are as captured, except the error pages of the HTTP server itself. */
+    /**
+     * A POST request without a body must get the same HTTP status code as in the responses captured from Patroni. The
+     * response bodies are not compared, because they are generic error pages of the HTTP server.
+     */
     @Test
-    void withoutABodyAsCaptured() throws IOException, InterruptedException {
+    void requestsWithoutABodyGetPatronisStatus() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         int compared = 0;
         for (Object each : (List<?>) Json.object(Captured.text("replies-switchover.json"))
@@ -167,7 +175,7 @@ class ChangeApiTest {
     }
 
     @Test
-    void anUnimplementedEndpointSaysSoToEveryCaller() throws IOException, InterruptedException {
+    void anUnimplementedEndpointReturns501ToEveryCaller() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         for (String path :
                 List.of("/restart", "/reload", "/", "/switchover/../x", "nonsense", "//config", "/%63onfig")) {
@@ -177,7 +185,7 @@ class ChangeApiTest {
     }
 
     @Test
-    void aScheduledOneIsTakenBackWithoutABody() throws IOException, InterruptedException {
+    void cancellingASwitchoverNeedsNoBody() throws IOException, InterruptedException {
         ChangeApi api = api(Optional.empty(), false);
         Reply none = api.change("DELETE", "/switchover", address("::1"), Optional.empty(), Optional::empty);
         assertThat(none.status() + " " + none.body()).isEqualTo("404 no switchover is scheduled");

@@ -19,15 +19,15 @@ class ClusterJsonTest {
                 "09-one-stopped",
                 "10-one-gone"
             })
-    void isTheReferencesAnswer(String situation) throws IOException {
-        assertThat(Json.spaced(ClusterJson.of(Captured.store(situation), "bench")))
+    void clusterMatchesPatronisResponse(String situation) throws IOException {
+        assertThat(Json.spaced(ClusterJson.of(Captured.cluster(situation), "bench")))
                 .isEqualTo(Captured.text(situation + "-cluster.json"));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"01-three-nodes", "08-after-switchover"})
-    void historyIsTheReferencesAnswer(String situation) throws IOException {
-        assertThat(Json.spaced(ClusterJson.history(Captured.store(situation))))
+    void historyMatchesPatronisResponse(String situation) throws IOException {
+        assertThat(Json.spaced(ClusterJson.history(Captured.cluster(situation))))
                 .isEqualTo(Captured.text(situation + "-history.json"));
     }
 }

@@ -22,7 +22,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.launcher.rest.RestApi.Reply;
 import org.slf4j.LoggerFactory;
 
@@ -31,7 +31,7 @@ class ConfigApiTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(1);
 
     private final ClusterLayout layout = new ClusterLayout("/service/main");
-    private final Dcs dcs = new MemoryDcs(new MemoryStore(System::nanoTime));
+    private final Dcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
     private final AtomicInteger wakes = new AtomicInteger();
     private final ConfigApi api = new ConfigApi(
             dcs, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
@@ -55,18 +55,18 @@ class ConfigApiTest {
                 .token();
     }
 
-    /** A change to the store between the API's read and its write. */
+    /** An action, such as a concurrent DCS update, that runs between the API's read and its write. */
     @FunctionalInterface
-    private interface Meanwhile {
-        void happens() throws DcsException;
+    private interface BeforeWrite {
+        void run() throws DcsException;
     }
 
-    /** The same store, with a change before each write. */
-    private Dcs before(Meanwhile meanwhile) {
+    /** Returns a proxy of the DCS that runs the given action before each write. */
+    private Dcs dcsWithHook(BeforeWrite meanwhile) {
         return (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("put")) {
-                        meanwhile.happens();
+                        meanwhile.run();
                     }
                     return method.invoke(dcs, arguments);
                 });
@@ -78,9 +78,12 @@ class ConfigApiTest {
         return change;
     }
 
-    /** Without a login for the REST interface, every account on the machine can call it. */
+    /**
+     * Without {@code restapi.authentication}, any local account can call the REST API. The API must then reject changes
+     * to settings that run programs (such as archive_command), or that account could run commands as postgres.
+     */
     @Test
-    void withoutALoginNothingIsChangedThatRunsProgramsAsPostgres() throws Exception {
+    void settingsThatRunProgramsRequireAuthentication() throws Exception {
         String before = "{\"ttl\": 30, \"postgresql\": {\"parameters\": {\"archive_command\": \"cp %p /backup\"}}}";
         store(before);
         for (Map<String, Object> postgresql : List.<Map<String, Object>>of(
@@ -108,7 +111,7 @@ class ConfigApiTest {
     }
 
     @Test
-    void aPatchIsWrittenAnsweredWithTheWholeAndWakesTheLoop() throws Exception {
+    void patchWritesReturnsTheFullConfigurationAndWakesTheLoop() throws Exception {
         store("{\"ttl\": 30, \"pause\": true, \"own\": [1]}");
         Map<String, Object> change = removing("pause");
         change.put("loop_wait", 5);
@@ -141,7 +144,7 @@ class ConfigApiTest {
     @Test
     void aConcurrentChangeIsReportedAndKept() throws Exception {
         store("{\"ttl\": 30}");
-        Dcs rival = before(() -> store("{\"ttl\": 40}"));
+        Dcs rival = dcsWithHook(() -> store("{\"ttl\": 40}"));
         ConfigApi beaten = new ConfigApi(
                 rival, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
 
@@ -151,7 +154,7 @@ class ConfigApiTest {
     }
 
     @Test
-    void putReplacesTheWholeWithoutWaking() throws Exception {
+    void putReplacesTheConfigurationWithoutWakingTheLoop() throws Exception {
         Reply first = api.put(Map.of("ttl", 20), true);
         assertThat(first.status()).isEqualTo(200);
         assertThat(Json.object(stored())).contains(Map.of("ttl", 20));
@@ -181,8 +184,8 @@ class ConfigApiTest {
     }
 
     @Test
-    void aStoreThatDoesNotAnswerIsToldFromOneThatRefuses() {
-        Dcs gone = before(() -> {
+    void anUnavailableDcsYields502() {
+        Dcs gone = dcsWithHook(() -> {
             throw new DcsUnavailableException("gone");
         });
         ConfigApi cut = new ConfigApi(
@@ -190,9 +193,12 @@ class ConfigApiTest {
         assertThat(cut.put(Map.of("ttl", 20), true).status()).isEqualTo(502);
     }
 
-    /** Every answer must have a status that Patroni uses, too, and the stored configuration must stay a JSON object. */
+    /**
+     * Sends random bodies. Every response must have a status that Patroni also uses, and the stored configuration must
+     * remain a JSON object.
+     */
     @Test
-    void noInputBreaksIt() throws Exception {
+    void survivesRandomInput() throws Exception {
         Logger log = (Logger) LoggerFactory.getLogger(ConfigApi.class);
         log.setLevel(Level.OFF);
         Random random = new Random(9);

@@ -14,22 +14,25 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.status.FailsafeStatus;
+import org.pgregent.launcher.rest.status.NodeStatus;
+import org.pgregent.launcher.rest.status.SyncStatus;
 
 class HealthRulesTest {
 
-    /** Compares every health check with the captured cluster's primary and one of its replicas. */
+    /** Compares the status code of every health check with the one captured from a Patroni primary and standby. */
     @Test
-    void answersAsTheReferenceDid() throws IOException {
+    void statusCodesMatchPatronis() throws IOException {
         List<String> lines = Captured.text("01-three-nodes-codes.txt").lines().toList();
 
         assertThat(lines).hasSizeGreaterThan(20).allSatisfy(line -> {
             String[] fields = line.split(" ");
             NodeStatus node = fields[0].equals("n0") ? Statuses.primary() : Statuses.replica();
-            assertThat(answer(fields[1], node)).describedAs(line).isEqualTo(Integer.parseInt(fields[2]));
+            assertThat(statusCode(fields[1], node)).describedAs(line).isEqualTo(Integer.parseInt(fields[2]));
         });
     }
 
-    private static int answer(String target, NodeStatus node) {
+    private static int statusCode(String target, NodeStatus node) {
         int question = target.indexOf('?');
         String path = question < 0 ? target : target.substring(0, question);
         Map<String, String> query = RestApi.query(question < 0 ? null : target.substring(question + 1));
@@ -57,7 +60,7 @@ class HealthRulesTest {
         "/readiness?lag=99&mode=write, 200",
         "/readiness, 200"
     })
-    void asksForLagStateAndTags(String target, int code) {
+    void filtersByLagStateAndTags(String target, int code) {
         Wal wal = new Wal(
                 Optional.empty(),
                 Optional.of(Statuses.POSITION),
@@ -68,16 +71,16 @@ class HealthRulesTest {
                 Optional.empty());
         PostgresView postgres = Statuses.postgres(Role.REPLICA, wal, "2026-11-21T03:28:14Z", List.of(), Map.of());
 
-        assertThat(answer(target, Statuses.replica("n1", postgres, Map.of("rack", 7, "fast", true))))
+        assertThat(statusCode(target, Statuses.replica("n1", postgres, Map.of("rack", 7, "fast", true))))
                 .isEqualTo(code);
     }
 
     @ParameterizedTest
     @CsvSource({"/replica, 503", "/async, 503", "/health, 200", "/readiness, 200"})
-    void aNodeWithoutLoadBalancingTakesNoReaders(String target, int code) {
+    void noloadbalanceFailsTheReplicaChecks(String target, int code) {
         NodeStatus node = Statuses.replica("n1", Statuses.replica().postgres(), Map.of("noloadbalance", true));
 
-        assertThat(answer(target, node)).isEqualTo(code);
+        assertThat(statusCode(target, node)).isEqualTo(code);
     }
 
     @Test
@@ -95,7 +98,7 @@ class HealthRulesTest {
                 true,
                 false,
                 true,
-                p.storeSeen(),
+                p.dcsLastSeen(),
                 p.optime(),
                 p.maximumLag(),
                 true,
@@ -105,7 +108,7 @@ class HealthRulesTest {
                 FailsafeStatus.OFF);
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
-                .allSatisfy(path -> assertThat(answer(path, unlocked)).isEqualTo(503));
-        assertThat(answer("/health", unlocked)).isEqualTo(200);
+                .allSatisfy(path -> assertThat(statusCode(path, unlocked)).isEqualTo(503));
+        assertThat(statusCode("/health", unlocked)).isEqualTo(200);
     }
 }

@@ -9,7 +9,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.agent.LocalNode;
-import org.pgregent.core.agent.StatusBoard.Pass;
+import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
@@ -25,13 +25,17 @@ import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
+import org.pgregent.launcher.rest.status.NodeStatus;
 
 class NodeStatusTest {
 
     private static final NodeName ME = new NodeName("n0");
     private static final long SECOND = 1_000_000_000L;
 
-    /** The safe time is half of the ttl, as with Consul. The agent last reached the store at second 0. */
+    /**
+     * Returns the status of a leader whose last contact with the DCS was the given number of seconds ago. Its lease is
+     * guaranteed for 15 s after that contact, which is half of the ttl, as with Consul.
+     */
     private static NodeStatus leaderAfter(int seconds, boolean paused) {
         NodeView node = new NodeView(
                 ME,
@@ -65,7 +69,7 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        Pass pass = new Pass(
+        Cycle pass = new Cycle(
                 cluster,
                 node,
                 Settings.from(new DynamicConfig(Map.of("pause", paused)), Duration.ofSeconds(20)),
@@ -85,20 +89,22 @@ class NodeStatusTest {
         return NodeStatus.of(local, Optional.of(pass), node.postgres(), (1 + seconds) * SECOND, Instant.EPOCH, 0);
     }
 
-    private static int answer(NodeStatus node) {
+    private static int primaryCheckStatus(NodeStatus node) {
         return HealthRules.status("/primary", Map.of(), node);
     }
 
     @Test
-    void aLeaderIsOneAsLongAsItsLeaseRuns() {
-        assertThat(answer(leaderAfter(1, false))).isEqualTo(200);
-        assertThat(answer(leaderAfter(20, false))).isEqualTo(503);
+    void thePrimaryCheckFailsOnceTheLeaseExpires() {
+        assertThat(primaryCheckStatus(leaderAfter(1, false))).isEqualTo(200);
+        assertThat(primaryCheckStatus(leaderAfter(20, false))).isEqualTo(503);
     }
 
     @Test
-    void inPauseALeaderStaysLeaderWithoutTheStore() {
+    void inPauseALeaderStaysLeaderWithoutTheDcs() {
         for (int seconds : new int[] {1, 20, 40, 4000}) {
-            assertThat(answer(leaderAfter(seconds, true))).as("%d s", seconds).isEqualTo(200);
+            assertThat(primaryCheckStatus(leaderAfter(seconds, true)))
+                    .as("%d s", seconds)
+                    .isEqualTo(200);
         }
     }
 }

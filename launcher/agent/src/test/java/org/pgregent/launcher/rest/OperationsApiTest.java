@@ -12,24 +12,24 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.dcs.testkit.MemoryStore;
-import org.pgregent.launcher.Logged;
+import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.launcher.LogCapture;
 import org.pgregent.launcher.rest.RestApi.Reply;
 
-/** Sends requests for restart, reload and reinitialise, which the real rules answer. */
+/** Tests the restart, reload and reinitialize endpoints against the real decision rules. */
 class OperationsApiTest {
 
-    private final FakeNode node = new FakeNode();
+    private final FakeNodeOperations node = new FakeNodeOperations();
 
     private String request(String method, String path, Optional<String> body) throws IOException, InterruptedException {
-        FakeDesk desk = new FakeDesk("01-three-nodes-store.json");
+        FakeClusterOperations desk = new FakeClusterOperations("01-three-nodes-store.json");
         ChangeApi api = new ChangeApi(
-                new Access(desk::read, Optional.empty(), false),
+                new AccessControl(desk::read, Optional.empty(), false),
                 new HandoverApi(desk, Duration.ofSeconds(20)),
                 new ConfigApi(
-                        new MemoryDcs(new MemoryStore(System::nanoTime)),
+                        new MemoryDcs(new MemoryDcsServer(System::nanoTime)),
                         () -> Duration.ofSeconds(3),
-                        new ClusterLayout(FakeDesk.BASE),
+                        new ClusterLayout(FakeClusterOperations.BASE),
                         Duration.ofSeconds(20),
                         () -> {}),
                 new OperationsApi(node));
@@ -42,7 +42,7 @@ class OperationsApiTest {
     }
 
     @Test
-    void answersAsCaptured() throws IOException, InterruptedException {
+    void responsesMatchPatronis() throws IOException, InterruptedException {
         List<?> replies = (List<?>) Json.object(Captured.text("replies-operations.json"))
                 .orElseThrow()
                 .get("replies");
@@ -59,8 +59,8 @@ class OperationsApiTest {
     }
 
     @Test
-    void whatIsSentMakesOneHarmlessLineOfTheLog() throws IOException, InterruptedException {
-        try (Logged log = new Logged()) {
+    void logsARequestOnOneLineWithoutSecrets() throws IOException, InterruptedException {
+        try (LogCapture log = new LogCapture()) {
             request("POST", "/reinitialize", Optional.of("{\"force\": true, \"password\": \"s3cret\"}"));
             restart("{\"restart_pending\": \"no\\n2026-01-01 00:00:00,000 INFO: promoted self to leader\"}");
             assertThat(log.lines().stream().filter(line -> line.startsWith("received ")))
@@ -104,7 +104,7 @@ class OperationsApiTest {
     }
 
     @Test
-    void oneRestartIsPlannedAtATime() throws IOException, InterruptedException {
+    void onlyOneRestartCanBeScheduled() throws IOException, InterruptedException {
         String later = "{\"schedule\": \"2037-01-01T00:00:00Z\", \"role\": \"primary\"}";
 
         assertThat(restart(later)).isEqualTo("202 Restart scheduled");
@@ -113,8 +113,8 @@ class OperationsApiTest {
     }
 
     @Test
-    void anAgentThatDoesNotAnswerIsNotWaitedForForever() throws IOException, InterruptedException {
-        node.mute = true;
+    void timesOutIfTheAgentDoesNotRespond() throws IOException, InterruptedException {
+        node.unresponsive = true;
 
         assertThat(restart("{}")).startsWith("503 the agent has not answered yet");
     }

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.slf4j.LoggerFactory;
 
-/** Sends ten thousand invalid requests from a client that may change things. */
+/** Fuzzes the REST API with 10,000 invalid requests from a client that is authorized to make changes. */
 @Timeout(600)
 class RestFuzzTest {
 
@@ -117,7 +117,9 @@ class RestFuzzTest {
         return text.toString();
     }
 
-    /** Makes random bodies. None is a JSON object with a known key, because such a request could be valid. */
+    /**
+     * Returns a random request body. It is never a JSON object with a known key, because that request could be valid.
+     */
     private String body() {
         return switch (random.nextInt(5)) {
             case 0 -> "";
@@ -132,7 +134,7 @@ class RestFuzzTest {
         String target = any(PATHS) + (random.nextInt(3) == 0 ? pieces(4).replaceAll("[ \t\u0000#]", "") : "");
         String query = random.nextInt(3) == 0 ? "?" + pieces(6).replaceAll("[ \t\u0000#]", "") : "";
         String method = any(METHODS);
-        // Any JSON object is a valid configuration, so this makes the body invalid.
+        // /config accepts any JSON object, so prepend "[" to make the body invalid.
         String body = target.startsWith("/config") ? "[" + body() : body();
         byte[] bytes = body.getBytes(StandardCharsets.UTF_8);
         StringBuilder request = new StringBuilder();
@@ -156,7 +158,7 @@ class RestFuzzTest {
                 .toString();
     }
 
-    private static String answer(int port, String request) throws IOException {
+    private static String send(int port, String request) throws IOException {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {
             try {
                 socket.getOutputStream().write(request.getBytes(StandardCharsets.ISO_8859_1));
@@ -169,14 +171,14 @@ class RestFuzzTest {
         }
     }
 
-    /** The server would log thousands of lines about these requests. */
+    /** Raises the log level, because the server would log thousands of lines about the invalid requests. */
     @BeforeEach
-    void beQuiet() {
+    void raiseLogLevel() {
         level(Level.WARN);
     }
 
     @AfterEach
-    void speakAgain() {
+    void restoreLogLevel() {
         level(null);
     }
 
@@ -186,14 +188,14 @@ class RestFuzzTest {
 
     @Test
     void nothingBreaksAndNothingChanges() throws Exception {
-        Served served = new Served();
-        var config = Served.config("127.0.0.1", 0, Served.rights(Optional.empty(), false), Optional.empty());
+        RestFixture served = new RestFixture();
+        var config = RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
         String before = served.stored();
         int answered = 0;
         try (RestServer server = RestServer.start(config, served.api(config))) {
             for (int i = 0; i < INPUTS; i++) {
                 String request = request();
-                String answer = answer(server.port(), request);
+                String answer = send(server.port(), request);
                 String shown = request.substring(0, Math.min(request.length(), 400));
                 assertThat(answer)
                         .as("input %s: %s", i, shown)
@@ -204,7 +206,7 @@ class RestFuzzTest {
                     assertThat(served.stored()).as("before input %s", i).isEqualTo(before);
                 }
             }
-            assertThat(answer(server.port(), "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
+            assertThat(send(server.port(), "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
                     .startsWith("HTTP/1.1 200 ");
         }
         assertThat(served.stored()).isEqualTo(before);

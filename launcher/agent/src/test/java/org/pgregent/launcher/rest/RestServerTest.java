@@ -36,10 +36,10 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
-import org.pgregent.launcher.Logged;
+import org.pgregent.launcher.LogCapture;
 import org.pgregent.launcher.config.RestConfig;
 
-/** Sends requests that change something over real HTTP, to a server with a store in memory. */
+/** Tests the modifying REST endpoints over real HTTP, with an in-memory DCS. */
 class RestServerTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(1);
@@ -47,7 +47,7 @@ class RestServerTest {
             "{\"loop_wait\": 1, \"maximum_lag_on_failover\": 1048576, \"postgresql\": {\"parameters\": {\"max_connections\": 50,"
                     + " \"wal_keep_size\": \"64MB\"}, \"use_pg_rewind\": true}, \"retry_timeout\": 3, \"ttl\": 20}";
 
-    private Served served;
+    private RestFixture fixture;
     private ClusterLayout layout;
     private MemoryDcs dcs;
     private AtomicInteger wakes;
@@ -55,11 +55,11 @@ class RestServerTest {
     private Optional<RestServer> server = Optional.empty();
 
     @BeforeEach
-    void aClusterIsInTheStore() throws IOException, DcsException {
-        served = new Served();
-        layout = served.layout;
-        dcs = served.dcs;
-        wakes = served.wakes;
+    void setUpCluster() throws IOException, DcsException {
+        fixture = new RestFixture();
+        layout = fixture.layout;
+        dcs = fixture.dcs;
+        wakes = fixture.wakes;
         store(layout.config(), START);
     }
 
@@ -69,7 +69,7 @@ class RestServerTest {
     }
 
     private void store(String key, String value) throws DcsException {
-        served.store(key, value);
+        fixture.store(key, value);
     }
 
     private String stored(String key) throws DcsException {
@@ -79,18 +79,23 @@ class RestServerTest {
                 .orElse("");
     }
 
-    /** @param dcs the store for requests that change something */
+    /**
+     * Starts the REST server and returns its port.
+     *
+     * @param dcs the DCS that modifying requests use
+     */
     private int start(String host, Optional<String> credentials, boolean allowAll, Dcs dcs) throws IOException {
-        RestConfig config = Served.config(host, 0, Served.rights(credentials, allowAll), Optional.empty());
-        RestServer started = RestServer.start(config, served.api(config, dcs));
+        RestConfig config = RestFixture.config(host, 0, RestFixture.rights(credentials, allowAll), Optional.empty());
+        RestServer started = RestServer.start(config, fixture.api(config, dcs));
         server = Optional.of(started);
         return started.port();
     }
 
     @Test
     void idleConnectionsDoNotShutOutARequest() throws Exception {
-        RestConfig config = Served.config("127.0.0.1", 0, Served.rights(Optional.empty(), false), Optional.empty());
-        server = Optional.of(RestServer.start(config, served.api(config, dcs), Duration.ofHours(1)));
+        RestConfig config =
+                RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+        server = Optional.of(RestServer.start(config, fixture.api(config, dcs), Duration.ofHours(1)));
         int port = server.get().port();
         List<Socket> idle = new ArrayList<>();
         try {
@@ -99,7 +104,8 @@ class RestServerTest {
             }
             assertThat(send("127.0.0.1", port, "GET /config", "").statusCode()).isEqualTo(200);
 
-            // The request did not have to wait until all idle connections had timed out.
+            // The server must have answered without closing all idle connections: one of the newer ones is still open,
+            // so reading from it times out.
             Socket recent = idle.get(450);
             recent.setSoTimeout(200);
             assertThatThrownBy(() -> recent.getInputStream().read()).isInstanceOf(SocketTimeoutException.class);
@@ -142,14 +148,14 @@ class RestServerTest {
 
     @Test
     void theStartLogsPatronisLine() throws Exception {
-        try (Logged log = new Logged()) {
+        try (LogCapture log = new LogCapture()) {
             start();
             assertThat(log.lines()).contains("REST API thread_pool_size = 5");
         }
     }
 
     @Test
-    void theConfigurationIsPatchedAsCaptured() throws Exception {
+    void patchResponsesMatchPatronis() throws Exception {
         int port = start();
         int expectedWakes = 0;
         for (Map<?, ?> reply : captured("replies-config.json")) {
@@ -168,15 +174,18 @@ class RestServerTest {
         assertThat(expectedWakes).isGreaterThanOrEqualTo(6);
     }
 
-    /** Each read makes ZooKeeper commit something, and clients need no login for this request. */
+    /**
+     * The response to GET /config is cached for one second. Otherwise anyone could put load on the DCS: the endpoint
+     * needs no authentication, and with ZooKeeper each read causes a commit.
+     */
     @Test
-    void theStoreIsReadOncePerSecondAtMostButAChangeIsSeenAtOnce() throws Exception {
-        served.clock.stoppedAt = Optional.of(1L);
+    void cachesDcsReadsForOneSecondUnlessChangedThroughTheApi() throws Exception {
+        fixture.clock.stoppedAt = Optional.of(1L);
         int port = start();
         assertThat(answer(port, "GET /config", "")).contains("\"ttl\": 20");
         store(layout.config(), "{\"ttl\": 30}");
         assertThat(answer(port, "GET /config", "")).contains("\"ttl\": 20");
-        served.clock.stoppedAt = Optional.of(1L + Duration.ofSeconds(1).toNanos());
+        fixture.clock.stoppedAt = Optional.of(1L + Duration.ofSeconds(1).toNanos());
         assertThat(answer(port, "GET /config", "")).contains("\"ttl\": 30");
         assertThat(status(port, "PATCH /config", "{\"ttl\": 40}")).isEqualTo(200);
         assertThat(answer(port, "GET /config", "")).contains("\"ttl\": 40");
@@ -205,7 +214,7 @@ class RestServerTest {
     }
 
     @Test
-    void aStoreThatFailsIsSaidSo() throws Exception {
+    void reportsDcsFailures() throws Exception {
         Dcs gone = beforeWriting(() -> {
             throw new DcsUnavailableException("gone");
         });
@@ -216,24 +225,27 @@ class RestServerTest {
                 .isEqualTo("503 failed to write failover key into DCS");
     }
 
-    /** Runs before each write. */
-    private interface Meanwhile {
-        void happens() throws DcsException;
+    /** An action that runs before each DCS write. */
+    private interface BeforeWrite {
+        void run() throws DcsException;
     }
 
-    private Dcs beforeWriting(Meanwhile meanwhile) {
+    private Dcs beforeWriting(BeforeWrite meanwhile) {
         return (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("put")) {
-                        meanwhile.happens();
+                        meanwhile.run();
                     }
                     return method.invoke(dcs, arguments);
                 });
     }
 
-    /** Includes only requests that are answered without asking other members, and those where no member answers. */
+    /**
+     * Replays switchover and failover requests captured from Patroni and expects the same responses. POSTs that
+     * succeeded in Patroni are skipped, because this test has no running member that could be promoted.
+     */
     @Test
-    void handOversAreRefusedAsCaptured() throws Exception {
+    void rejectsSwitchoversAndFailoversLikePatroni() throws Exception {
         int port = start();
         int compared = 0;
         for (Map<?, ?> reply : captured("replies-switchover.json")) {
@@ -245,8 +257,8 @@ class RestServerTest {
             String[] words = request.split(" ", 3);
             HttpResponse<String> response =
                     send("127.0.0.1", port, words[0] + " " + words[1], brace < 0 ? "" : request.substring(brace));
-            // Java's client sends Content-Length: 0 with a POST without a body.
-            // The test withoutALength has the other case.
+            // Patroni answered 411 because the captured POST had no Content-Length. Java's HTTP client always sends
+            // Content-Length: 0 for an empty POST, so expect 400 here. Another test covers the missing header.
             if (reply.get("status").equals(411)) {
                 assertThat(response.statusCode()).isEqualTo(400);
                 continue;
@@ -274,14 +286,14 @@ class RestServerTest {
             assertThat(status(port, request, "{\"a\": \"" + "x".repeat(70_000) + "\"}"))
                     .as(request)
                     .isEqualTo(413);
-            assertThat(withoutALength(port, request)).as(request).startsWith("HTTP/1.1 411 ");
+            assertThat(sendWithoutContentLength(port, request)).as(request).startsWith("HTTP/1.1 411 ");
         }
         assertThat(stored(layout.config())).isEqualTo(START);
         assertThat(stored(layout.failover())).isEmpty();
         assertThat(wakes).hasValue(0);
     }
 
-    private static String withoutALength(int port, String request) throws IOException {
+    private static String sendWithoutContentLength(int port, String request) throws IOException {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {
             socket.getOutputStream()
                     .write((request + " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
@@ -316,10 +328,11 @@ class RestServerTest {
     }
 
     /**
-     * The request comes from an address that is neither loopback nor a member's. Headers that claim another address are ignored.
+     * A client whose address is neither loopback nor a member's may read but gets 403 for changes, even if it claims a
+     * loopback address in a header such as X-Forwarded-For.
      */
     @Test
-    void aStrangerChangesNothingAndMayLook() throws Exception {
+    void aNonMemberCanReadButNotChange() throws Exception {
         Optional<String> own = ownAddress();
         assumeThat(own).as("an address of this machine that is not loopback").isPresent();
         int port = start("0.0.0.0", Optional.empty(), false, dcs);

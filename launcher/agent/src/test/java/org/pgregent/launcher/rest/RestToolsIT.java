@@ -24,34 +24,35 @@ import org.pgregent.dcs.testkit.TestCertificates.Issued;
 import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.config.RestConfig.ClientCertificates;
 import org.pgregent.launcher.config.RestConfig.Tls;
+import org.pgregent.launcher.rest.client.HttpPeers;
 
-/** Tests the REST interface with curl, and the metrics with Prometheus' own checker. */
+/** Tests the REST API with curl, and the metrics with Prometheus' promtool. */
 @Tag("long")
 @Timeout(180)
 class RestToolsIT {
 
-    private static final String ORDER = "{\"leader\": \"nosuch\"}";
+    private static final String SWITCHOVER = "{\"leader\": \"nosuch\"}";
 
     private record Result(int code, String output) {}
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
-    private Served served;
-    private TestCertificates authority;
+    private RestFixture fixture;
+    private TestCertificates ca;
     private Path certificate;
     private Path key;
     private Issued client;
     private Optional<RestServer> server = Optional.empty();
 
     @BeforeEach
-    void aClusterAndItsCertificates() throws IOException, DcsException {
-        served = new Served();
-        authority = TestCertificates.in(folder.resolve("ca"));
-        certificate = folder.resolve("server.crt");
-        key = folder.resolve("server.key");
-        install(authority);
-        client = authority.issue("client");
+    void setUpClusterAndCertificates() throws IOException, DcsException {
+        fixture = new RestFixture();
+        ca = TestCertificates.in(directory.resolve("ca"));
+        certificate = directory.resolve("server.crt");
+        key = directory.resolve("server.key");
+        install(ca);
+        client = ca.issue("client");
     }
 
     private void install(TestCertificates by) throws IOException {
@@ -66,16 +67,15 @@ class RestToolsIT {
     }
 
     private TlsFiles files() {
-        return new TlsFiles(
-                Optional.of(authority.ca()), Optional.of(certificate), Optional.of(key), Optional.empty(), true);
+        return new TlsFiles(Optional.of(ca.ca()), Optional.of(certificate), Optional.of(key), Optional.empty(), true);
     }
 
     private RestConfig start(ClientCertificates clients, Optional<String> credentials, List<String> suites)
             throws IOException {
         stop();
-        RestConfig config = Served.config(
-                "127.0.0.1", 0, Served.rights(credentials, false), Optional.of(new Tls(files(), suites, clients)));
-        server = Optional.of(RestServer.start(config, served.api(config)));
+        RestConfig config = RestFixture.config(
+                "127.0.0.1", 0, RestFixture.rights(credentials, false), Optional.of(new Tls(files(), suites, clients)));
+        server = Optional.of(RestServer.start(config, fixture.api(config)));
         return config;
     }
 
@@ -90,7 +90,7 @@ class RestToolsIT {
         return new Result(process.exitValue(), output);
     }
 
-    /** Returns the body and then the status; 000 if there was no answer. */
+    /** Runs curl and returns the response body followed by the HTTP status, which is 000 if there was no response. */
     private String curl(Path trusted, String path, String... options) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(
                 List.of("curl", "-s", "-m", "30", "-w", " %{http_code}", "--cacert", trusted.toString()));
@@ -100,7 +100,7 @@ class RestToolsIT {
     }
 
     private String curl(String path, String... options) throws IOException, InterruptedException {
-        return curl(authority.ca(), path, options);
+        return curl(ca.ca(), path, options);
     }
 
     private String[] certified(String... more) {
@@ -115,11 +115,12 @@ class RestToolsIT {
         start(ClientCertificates.OPTIONAL, Optional.of("admin:geheim"), List.of());
 
         assertThat(curl("/health", "-i")).contains("X-Safe: yes").endsWith(" 200");
-        assertThat(curl("/switchover", "-d", ORDER, "-u", "admin:geheim")).isEqualTo("client certificate required 403");
-        assertThat(curl("/switchover", certified("-d", ORDER))).isEqualTo("no auth header received 401");
-        assertThat(curl("/switchover", certified("-d", ORDER, "-u", "admin:falsch")))
+        assertThat(curl("/switchover", "-d", SWITCHOVER, "-u", "admin:geheim"))
+                .isEqualTo("client certificate required 403");
+        assertThat(curl("/switchover", certified("-d", SWITCHOVER))).isEqualTo("no auth header received 401");
+        assertThat(curl("/switchover", certified("-d", SWITCHOVER, "-u", "admin:falsch")))
                 .isEqualTo("not authenticated 401");
-        assertThat(curl("/switchover", certified("-d", ORDER, "-u", "admin:geheim")))
+        assertThat(curl("/switchover", certified("-d", SWITCHOVER, "-u", "admin:geheim")))
                 .isEqualTo("leader name does not match 412");
     }
 
@@ -128,7 +129,7 @@ class RestToolsIT {
         RestConfig config = start(ClientCertificates.REQUIRED, Optional.empty(), List.of());
         assertThat(curl("/health")).endsWith(" 000");
         assertThat(curl("/health", certified())).endsWith(" 200");
-        Issued stranger = TestCertificates.in(folder.resolve("other")).issue("client");
+        Issued stranger = TestCertificates.in(directory.resolve("other")).issue("client");
         assertThat(curl(
                         "/health",
                         "--cert",
@@ -144,17 +145,18 @@ class RestToolsIT {
                 Optional.of(client.key()),
                 Optional.empty(),
                 false);
-        assertThat(isThere(new HttpPeers(shown), url)).isTrue();
-        // The server refuses the request, and that shows that it runs.
-        assertThat(isThere(new HttpPeers(config.outgoing()), url)).isTrue();
-        assertThat(new HttpPeers(config.outgoing()).isThere("https://127.0.0.1:1/patroni"))
+        assertThat(awaitReachable(new HttpPeers(shown), url)).isTrue();
+        // isListening must also be true for a client without a certificate: the server rejects it, but the rejection
+        // proves that the server is running.
+        assertThat(awaitReachable(new HttpPeers(config.outgoing()), url)).isTrue();
+        assertThat(new HttpPeers(config.outgoing()).isListening("https://127.0.0.1:1/patroni"))
                 .isFalse();
     }
 
-    /** Repeats the question, because a single one waits for three seconds only. */
-    private static boolean isThere(HttpPeers peers, String url) {
+    /** Retries the liveness probe for up to 60 s, because a single probe times out after 3 s. */
+    private static boolean awaitReachable(HttpPeers peers, String url) {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (!peers.isThere(url)) {
+        while (!peers.isListening(url)) {
             if (System.nanoTime() - end > 0) {
                 return false;
             }
@@ -163,9 +165,9 @@ class RestToolsIT {
     }
 
     @Test
-    void aRenewedCertificateIsShownWithoutARestart() throws Exception {
+    void servesARenewedCertificateWithoutARestart() throws Exception {
         start(ClientCertificates.NONE, Optional.empty(), List.of());
-        TestCertificates next = TestCertificates.in(folder.resolve("next"));
+        TestCertificates next = TestCertificates.in(directory.resolve("next"));
         assertThat(curl("/health")).endsWith(" 200");
         assertThat(curl(next.ca(), "/health")).endsWith(" 000");
         install(next);
@@ -174,7 +176,7 @@ class RestToolsIT {
     }
 
     @Test
-    void ciphersAndPlainHttpAreChosenWhileItRuns() throws Exception {
+    void ciphersAndTlsCanBeReconfiguredAtRuntime() throws Exception {
         RestConfig config =
                 start(ClientCertificates.NONE, Optional.empty(), List.of("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"));
         String[] strong = {"--tls-max", "1.2", "--ciphers", "ECDHE-RSA-AES256-GCM-SHA384"};
@@ -183,25 +185,29 @@ class RestToolsIT {
         assertThat(curl("/health", other)).endsWith(" 000");
 
         Tls anyCipher = new Tls(files(), List.of(), ClientCertificates.NONE);
-        RestConfig next = Served.config("127.0.0.1", 0, config.rights(), Optional.of(anyCipher));
+        RestConfig next = RestFixture.config("127.0.0.1", 0, config.accessRules(), Optional.of(anyCipher));
         assertThat(server.orElseThrow().reconfigure(next)).isTrue();
         assertThat(curl("/health", other)).endsWith(" 200");
 
         Files.writeString(certificate, "not a certificate");
         Tls broken = new Tls(files(), List.of(), ClientCertificates.OPTIONAL);
         assertThat(server.orElseThrow()
-                        .reconfigure(Served.config("127.0.0.1", 0, config.rights(), Optional.of(broken))))
+                        .reconfigure(RestFixture.config("127.0.0.1", 0, config.accessRules(), Optional.of(broken))))
                 .isFalse();
         assertThat(curl("/health")).endsWith(" 200");
 
-        assertThat(server.orElseThrow().reconfigure(Served.config("127.0.0.1", 0, config.rights(), Optional.empty())))
+        assertThat(server.orElseThrow()
+                        .reconfigure(RestFixture.config("127.0.0.1", 0, config.accessRules(), Optional.empty())))
                 .isTrue();
         assertThat(curl("/health")).endsWith(" 000");
         String plain = "http://127.0.0.1:" + server.orElseThrow().port() + "/metrics";
         assertThat(run("", List.of("curl", "-s", plain)).output()).contains("patroni_primary{");
     }
 
-    /** Three of Patroni's counters lack the suffix that Prometheus recommends. They keep their names here. */
+    /**
+     * promtool warns that the names of three of Patroni's counters lack the recommended suffix. The agent exports the
+     * same names, so its metrics must produce exactly these warnings and no others.
+     */
     @Test
     void prometheusUnderstandsTheMetrics() throws Exception {
         start(ClientCertificates.NONE, Optional.empty(), List.of());
@@ -211,7 +217,7 @@ class RestToolsIT {
                         .orElse(System.getProperty("user.home") + "/.cache"))
                 .resolve("pgregent/prometheus/usr/bin/promtool");
         assertThat(promtool)
-                .as("Prometheus' checker, as unpacked by bin/install-test-tools")
+                .as("Prometheus' checker, as unpacked by bin/dev/install-test-tools")
                 .exists();
         List<String> check = List.of(promtool.toString(), "check", "metrics");
 

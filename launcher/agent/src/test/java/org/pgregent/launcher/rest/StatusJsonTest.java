@@ -20,32 +20,35 @@ import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.status.FailsafeStatus;
+import org.pgregent.launcher.rest.status.NodeStatus;
+import org.pgregent.launcher.rest.status.SyncStatus;
 
 class StatusJsonTest {
 
     @Test
-    void aPrimaryIsTheReferencesAnswer() throws IOException {
+    void aPrimaryMatchesPatronisResponse() throws IOException {
         assertThat(Json.spaced(StatusJson.of(Statuses.primary())))
                 .isEqualTo(Captured.text("01-three-nodes-n0-patroni.json"));
     }
 
     @Test
-    void aLogThatCannotKeepUpIsTold() {
-        assertThat(StatusJson.of(Statuses.primary(), new Backlog(2, 0)))
+    void reportsALogBacklog() {
+        assertThat(StatusJson.of(Statuses.primary(), new LogBacklog(2, 0)))
                 .doesNotContainKeys("logger_queue_size", "logger_records_lost");
-        assertThat(StatusJson.of(Statuses.primary(), new Backlog(3, 7)))
+        assertThat(StatusJson.of(Statuses.primary(), new LogBacklog(3, 7)))
                 .containsEntry("logger_queue_size", 3)
                 .containsEntry("logger_records_lost", 7);
     }
 
     @Test
-    void aReplicaIsTheReferencesAnswer() throws IOException {
+    void aStandbyMatchesPatronisResponse() throws IOException {
         assertThat(Json.spaced(StatusJson.of(Statuses.replica())))
                 .isEqualTo(Captured.text("01-three-nodes-n1-patroni.json"));
     }
 
     @Test
-    void aReplicaThatReplayedAndWaitsForARestartIsTheReferencesAnswer() throws IOException {
+    void aStandbyWithPendingRestartMatchesPatronisResponse() throws IOException {
         Lsn position = new Lsn(83887112);
         Wal wal = new Wal(
                 Optional.empty(),
@@ -69,7 +72,7 @@ class StatusJsonTest {
     }
 
     @Test
-    void aStoppedServerTellsNoPosition() {
+    void aStoppedServerReportsNoPosition() {
         NodeStatus stopped = new NodeStatus(
                 "bench",
                 new NodeName("n0"),
@@ -104,7 +107,7 @@ class StatusJsonTest {
     }
 
     @Test
-    void aPlannedRestartComesLastAsTheReferenceHasIt() {
+    void aScheduledRestartComesLastAsInPatroni() {
         NodeStatus planned = replica(
                 false,
                 Optional.of(
@@ -115,9 +118,12 @@ class StatusJsonTest {
                         + " \"scheduled_restart\": {\"schedule\": \"2037-01-01T00:00:00+00:00\"}}");
     }
 
-    /** A node without a guard cannot lead, so the others do not wait for it in a race. */
+    /**
+     * A node whose guard (the process that kills PostgreSQL when the lease expires) is not running cannot become
+     * leader. It must report watchdog_failed so that other nodes ignore it in a leader election.
+     */
     @Test
-    void aNodeWithoutAGuardSaysSo() {
+    void aNodeWithoutAGuardReportsWatchdogFailed() {
         NodeStatus unguarded = replica(true, Optional.empty());
 
         assertThat(StatusJson.of(unguarded)).containsEntry("watchdog_failed", true);
@@ -134,10 +140,10 @@ class StatusJsonTest {
                 p.state(),
                 p.role(),
                 p.lock(),
-                p.storeFresh(),
+                p.dcsFresh(),
                 p.paused(),
                 p.unlocked(),
-                p.storeSeen(),
+                p.dcsLastSeen(),
                 p.optime(),
                 p.maximumLag(),
                 p.alive(),

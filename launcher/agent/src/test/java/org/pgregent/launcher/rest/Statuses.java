@@ -18,8 +18,11 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.status.FailsafeStatus;
+import org.pgregent.launcher.rest.status.NodeStatus;
+import org.pgregent.launcher.rest.status.SyncStatus;
 
-/** The status of each member of the captured cluster, as this program would show it. */
+/** Builds the {@link NodeStatus} of each member of the captured Patroni cluster. */
 public final class Statuses {
 
     private static final String SYSTEM = "7710461402056691073";
@@ -55,7 +58,7 @@ public final class Statuses {
                 FailsafeStatus.OFF);
     }
 
-    static NodeStatus replica() {
+    public static NodeStatus replica() {
         return replica(
                 "n1",
                 postgres(
@@ -67,7 +70,7 @@ public final class Statuses {
                 Map.of());
     }
 
-    static NodeStatus replica(String name, PostgresView postgres, Map<String, Object> tags) {
+    public static NodeStatus replica(String name, PostgresView postgres, Map<String, Object> tags) {
         return new NodeStatus(
                 "bench",
                 new NodeName(name),

@@ -16,22 +16,22 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.launcher.config.Address;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.RestConfig;
 
-/** Compares requests and answers byte for byte. */
+/** Tests the HTTP layer of the REST API over raw sockets. */
 @Timeout(120)
 class TransportTest {
 
-    private Served served;
+    private RestFixture fixture;
     private RestConfig config;
     private RestServer server;
 
     @BeforeEach
     void start() throws IOException, DcsException {
-        served = new Served();
-        config = Served.config("127.0.0.1", 0, Served.rights(Optional.empty(), false), Optional.empty());
-        server = RestServer.start(config, served.api(config));
+        fixture = new RestFixture();
+        config = RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+        server = RestServer.start(config, fixture.api(config));
     }
 
     @AfterEach
@@ -43,7 +43,7 @@ class TransportTest {
         return new Socket(InetAddress.getLoopbackAddress(), server.port());
     }
 
-    /** @return everything that the server sends until it closes the connection */
+    /** Sends the raw request and returns everything that the server sends until it closes the connection. */
     private String raw(String request) throws IOException {
         try (Socket socket = connect()) {
             socket.getOutputStream().write(request.getBytes(StandardCharsets.ISO_8859_1));
@@ -51,7 +51,7 @@ class TransportTest {
         }
     }
 
-    private String ask(String request) throws IOException {
+    private String send(String request) throws IOException {
         return raw(request + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     }
 
@@ -59,25 +59,28 @@ class TransportTest {
         return answer.substring(answer.indexOf("\r\n\r\n") + 4);
     }
 
-    /** HEAD and OPTIONS run the primary's health check, whatever the path is. */
+    /**
+     * HEAD and OPTIONS return only a status code, without a body. On paths such as /cluster or /metrics, that is the
+     * status of the /primary health check.
+     */
     @Test
     void headAndOptionsAnswerWithAStatusAlone() throws IOException {
         for (String method : List.of("HEAD", "OPTIONS")) {
-            // No pass was made, so this node does not hold the leader key.
+            // No HA cycle has run, so this node does not hold the leader key, and all of these paths must return 503.
             for (String path :
                     List.of("/", "/primary", "/liveness", "/readiness", "/patroni", "/cluster", "/metrics")) {
-                String answer = ask(method + " " + path);
+                String answer = send(method + " " + path);
                 assertThat(answer).as(method + path).startsWith("HTTP/1.1 503 ").doesNotContain("X-Own");
                 assertThat(bodyOf(answer)).isEmpty();
             }
-            assertThat(ask(method + " /health")).startsWith("HTTP/1.1 200 ");
+            assertThat(send(method + " /health")).startsWith("HTTP/1.1 200 ");
         }
     }
 
     @Test
     void anUnsupportedRequestGetsThePageThatPatronictlLooksFor() throws IOException {
         for (String method : List.of("POST", "PUT", "PATCH", "DELETE", "TRACE", "BREW")) {
-            String answer = ask(method + " /nonsense");
+            String answer = send(method + " /nonsense");
             assertThat(answer)
                     .as(method)
                     .startsWith("HTTP/1.1 501 ")
@@ -90,8 +93,8 @@ class TransportTest {
     }
 
     @Test
-    void whatThisClusterDoesNotHaveIsAnsweredAllTheSame() throws IOException {
-        assertThat(ask("POST /sigterm")).startsWith("HTTP/1.1 202 ").endsWith("shutdown scheduled");
+    void answersSigtermCitusMppAndFailsafeRequests() throws IOException {
+        assertThat(send("POST /sigterm")).startsWith("HTTP/1.1 202 ").endsWith("shutdown scheduled");
         String body = " HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 13\r\n\r\n{\"type\": \"x\"}";
         assertThat(raw("POST /citus" + body)).startsWith("HTTP/1.1 200 ").endsWith("OK");
         assertThat(raw("POST /mpp" + body)).startsWith("HTTP/1.1 200 ").endsWith("OK");
@@ -106,7 +109,10 @@ class TransportTest {
         assertThat(raw("OPTIONS /health HTTP/1.0\r\n\r\n")).startsWith("HTTP/1.1 200 ");
     }
 
-    /** Load balancers send the headers that their operators have configured. */
+    /**
+     * A request without a Host header must be accepted, because load balancers send only the headers that the operator
+     * has configured.
+     */
     @Test
     void aHealthCheckNeedsNoHost() throws IOException {
         assertThat(raw("GET /health HTTP/1.1\r\nConnection: close\r\n\r\n")).startsWith("HTTP/1.1 200 ");
@@ -123,7 +129,10 @@ class TransportTest {
         assertThat(raw("GET /health HTTP/1.1\r\nHost: x\r\nHost: y\r\n\r\n")).startsWith("HTTP/1.1 400 ");
     }
 
-    /** A web page can make a browser on this host send requests, and these come from a trusted address. */
+    /**
+     * Requests with an Origin header are rejected: a web page could make a local browser send them from a trusted
+     * address.
+     */
     @Test
     void aWebPageMayNotChangeAnything() throws IOException {
         String body = "{\"type\": \"x\"}";
@@ -133,16 +142,22 @@ class TransportTest {
         assertThat(raw(request + "\r\n" + body)).startsWith("HTTP/1.1 200 ");
     }
 
-    /** Some clients join {@code http://host:8008/} and {@code /health} without removing a slash. */
+    /**
+     * A path such as {@code //health} must work, because some clients join {@code http://host:8008/} and
+     * {@code /health} without removing a slash.
+     */
     @Test
-    void slashesBeforeThePathAreOne() throws IOException {
-        assertThat(ask("HEAD //health")).startsWith("HTTP/1.1 200 ");
-        assertThat(ask("HEAD ///health")).startsWith("HTTP/1.1 200 ");
+    void collapsesLeadingSlashes() throws IOException {
+        assertThat(send("HEAD //health")).startsWith("HTTP/1.1 200 ");
+        assertThat(send("HEAD ///health")).startsWith("HTTP/1.1 200 ");
     }
 
-    /** After the close, connected clients and the accepting thread occupy the port for a moment. */
+    /**
+     * When the REST server is reconfigured, it closes its port and binds it again. This must succeed although connected
+     * clients and the acceptor thread keep the port in use briefly after it is closed.
+     */
     @Test
-    void listensAnewOnThePortItHad() throws IOException {
+    void rebindsToTheSamePort() throws IOException {
         int port = server.port();
         for (int turn = 1; turn <= 200; turn++) {
             try (Socket client = connect()) {
@@ -150,13 +165,17 @@ class TransportTest {
                         .as("turn %d of %s", turn, client)
                         .isTrue();
             }
-            assertThat(ask("HEAD /health")).startsWith("HTTP/1.1 200 ");
+            assertThat(send("HEAD /health")).startsWith("HTTP/1.1 200 ");
         }
     }
 
-    /** Simulates a thread that notices the close late because the machine is busy. */
+    /**
+     * When the REST server is reconfigured, it closes its port and must wait until it can bind the port again. A test
+     * thread grabs the port for 2.5 s in between, which simulates an acceptor thread that is slow to release it on a
+     * busy machine.
+     */
     @Test
-    void waitsForThePortItHad() throws Exception {
+    void waitsUntilItsPortIsFreeAgain() throws Exception {
         int port = server.port();
         AtomicBoolean held = new AtomicBoolean();
         Thread holder = new Thread(() -> {
@@ -173,15 +192,15 @@ class TransportTest {
         for (int turn = 1; !held.get(); turn++) {
             assertThat(server.reconfigure(listening(port, 50 + turn))).isTrue();
         }
-        assertThat(ask("GET /health")).startsWith("HTTP/1.1 200 ");
+        assertThat(send("GET /health")).startsWith("HTTP/1.1 200 ");
         holder.join();
     }
 
     private RestConfig listening(int port, int backlog) {
         return new RestConfig(
-                new Address(config.listen().host(), port),
+                new HostPort(config.listen().host(), port),
                 config.connect(),
-                config.rights(),
+                config.accessRules(),
                 config.tls(),
                 config.headers(),
                 config.outgoing(),
@@ -191,26 +210,26 @@ class TransportTest {
     }
 
     @Test
-    void answersCarryWhatIsConfigured() throws IOException {
-        assertThat(ask("GET /patroni"))
+    void responsesCarryTheConfiguredHeaders() throws IOException {
+        assertThat(send("GET /patroni"))
                 .contains("Server: Patroni/4.")
                 .contains("X-Own: yes")
                 .doesNotContain("X-Safe")
                 .contains("Content-Type: application/json");
-        assertThat(ask("GET /metrics")).contains("Content-Type: text/plain").contains("patroni_primary{");
+        assertThat(send("GET /metrics")).contains("Content-Type: text/plain").contains("patroni_primary{");
     }
 
     @Test
     void longHeadersAndPathsAreRefused() throws IOException {
-        assertThat(ask("GET /" + "x".repeat(10_000))).startsWith("HTTP/1.1 414 ");
-        assertThat(ask("GET / HTTP/1.1\r\nX-Long: " + "x".repeat(10_000))).startsWith("HTTP/1.1 4");
+        assertThat(send("GET /" + "x".repeat(10_000))).startsWith("HTTP/1.1 414 ");
+        assertThat(send("GET / HTTP/1.1\r\nX-Long: " + "x".repeat(10_000))).startsWith("HTTP/1.1 4");
     }
 
-    /** The client sends one byte now and then, without end. */
+    /** The server must disconnect a client that sends one byte every 10 ms and never completes its request. */
     @Test
     void aSlowClientIsCutOff() throws Exception {
         server.close();
-        server = RestServer.start(config, served.api(config), Duration.ofMillis(500));
+        server = RestServer.start(config, fixture.api(config), Duration.ofMillis(500));
         for (String begin : List.of(
                 "GET / HTTP/1.1\r\nX-Slow: ",
                 "POST /switchover HTTP/1.1\r\nHost: x\r\nContent-Length: 60000\r\n\r\n{")) {
@@ -219,7 +238,8 @@ class TransportTest {
                 assertThat(writesUntilRefused(socket)).as(begin).isLessThan(2_000);
             }
         }
-        // On a busy machine this request may be too slow, too.
+        // Check that the server still answers normal requests. Retry, because on a busy machine even those may exceed
+        // the 500 ms read timeout.
         while (!isHealthy()) {
             Thread.sleep(10);
         }
@@ -227,7 +247,7 @@ class TransportTest {
 
     private boolean isHealthy() {
         try {
-            return ask("GET /health").startsWith("HTTP/1.1 200 ");
+            return send("GET /health").startsWith("HTTP/1.1 200 ");
         } catch (IOException cutOff) {
             return false;
         }
@@ -246,17 +266,18 @@ class TransportTest {
     }
 
     @Test
-    void listeningElsewhereLeavesTheRestAsItIs() throws IOException {
+    void movesToANewAddressOnlyIfItCanBind() throws IOException {
         int before = server.port();
         try (Socket taken = new Socket()) {
             taken.bind(new java.net.InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-            RestConfig other = Served.config("127.0.0.1", taken.getLocalPort(), config.rights(), Optional.empty());
+            RestConfig other =
+                    RestFixture.config("127.0.0.1", taken.getLocalPort(), config.accessRules(), Optional.empty());
             assertThat(server.reconfigure(other)).isFalse();
-            assertThat(ask("GET /health")).startsWith("HTTP/1.1 200 ");
+            assertThat(send("GET /health")).startsWith("HTTP/1.1 200 ");
         }
-        RestConfig next = Served.config("localhost", 0, config.rights(), Optional.empty());
+        RestConfig next = RestFixture.config("localhost", 0, config.accessRules(), Optional.empty());
         assertThat(server.reconfigure(next)).isTrue();
         assertThat(server.port()).isNotEqualTo(before);
-        assertThat(ask("GET /health")).startsWith("HTTP/1.1 200 ");
+        assertThat(send("GET /health")).startsWith("HTTP/1.1 200 ");
     }
 }

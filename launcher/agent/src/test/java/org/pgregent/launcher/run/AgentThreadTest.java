@@ -21,46 +21,46 @@ class AgentThreadTest {
     private static final Duration LONG = Duration.ofMinutes(5);
 
     private final Waker waker = new Waker();
-    private final AtomicReference<Optional<Integer>> ended = new AtomicReference<>(Optional.empty());
-    private final BlockingQueue<Integer> passes = new ArrayBlockingQueue<>(100);
+    private final AtomicReference<Optional<Integer>> exitCode = new AtomicReference<>(Optional.empty());
+    private final BlockingQueue<Integer> cycles = new ArrayBlockingQueue<>(100);
     private final AtomicInteger count = new AtomicInteger();
     private final List<Throwable> faults = new ArrayList<>();
 
     private CompletableFuture<Integer> start(Duration pause) {
         AgentThread thread = new AgentThread(
                 () -> {
-                    passes.add(count.incrementAndGet());
+                    cycles.add(count.incrementAndGet());
                     return pause;
                 },
-                ended::get,
+                exitCode::get,
                 waker,
                 faults::add);
         return CompletableFuture.supplyAsync(thread::run);
     }
 
     @Test
-    void aWakeEndsTheSleep() throws InterruptedException, ExecutionException, TimeoutException {
+    void aWakeUpInterruptsTheSleep() throws InterruptedException, ExecutionException, TimeoutException {
         CompletableFuture<Integer> running = start(LONG);
-        assertThat(passes.poll(60, TimeUnit.SECONDS)).isEqualTo(1);
+        assertThat(cycles.poll(60, TimeUnit.SECONDS)).isEqualTo(1);
 
         waker.run();
 
-        assertThat(passes.poll(60, TimeUnit.SECONDS)).isEqualTo(2);
-        end(running);
+        assertThat(cycles.poll(60, TimeUnit.SECONDS)).isEqualTo(2);
+        stop(running);
     }
 
     @Test
-    void aWakeDuringThePassIsNotLost() throws InterruptedException, ExecutionException, TimeoutException {
+    void aWakeUpDuringACycleIsNotLost() throws InterruptedException, ExecutionException, TimeoutException {
         AgentThread thread = new AgentThread(
                 () -> {
                     if (count.incrementAndGet() == 1) {
                         waker.run();
                     } else {
-                        ended.set(Optional.of(3));
+                        exitCode.set(Optional.of(3));
                     }
                     return LONG;
                 },
-                ended::get,
+                exitCode::get,
                 waker,
                 faults::add);
 
@@ -69,22 +69,22 @@ class AgentThreadTest {
     }
 
     @Test
-    void sleepsAsLongAsToldWithoutAWake() throws InterruptedException, ExecutionException, TimeoutException {
+    void keepsSleepingWithoutAWakeUp() throws InterruptedException, ExecutionException, TimeoutException {
         CompletableFuture<Integer> running = start(LONG);
-        assertThat(passes.poll(60, TimeUnit.SECONDS)).isEqualTo(1);
+        assertThat(cycles.poll(60, TimeUnit.SECONDS)).isEqualTo(1);
 
-        assertThat(passes.poll(300, TimeUnit.MILLISECONDS)).isNull();
-        end(running);
+        assertThat(cycles.poll(300, TimeUnit.MILLISECONDS)).isNull();
+        stop(running);
     }
 
     @Test
-    void whatAPassThrowsGoesToTheFaultHandlerAndEndsTheThread() {
+    void anExceptionInACycleGoesToTheFaultHandlerAndStopsTheThread() {
         IllegalStateException broken = new IllegalStateException("broken");
         AgentThread thread = new AgentThread(
                 () -> {
                     throw broken;
                 },
-                ended::get,
+                exitCode::get,
                 waker,
                 faults::add);
 
@@ -92,9 +92,9 @@ class AgentThreadTest {
         assertThat(faults).containsExactly(broken);
     }
 
-    private void end(CompletableFuture<Integer> running)
+    private void stop(CompletableFuture<Integer> running)
             throws InterruptedException, ExecutionException, TimeoutException {
-        ended.set(Optional.of(0));
+        exitCode.set(Optional.of(0));
         waker.run();
         assertThat(running.get(60, TimeUnit.SECONDS)).isZero();
     }

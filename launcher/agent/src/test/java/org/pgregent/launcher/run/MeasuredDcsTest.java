@@ -8,16 +8,16 @@ import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
-import org.pgregent.launcher.Logged;
-import org.pgregent.launcher.rest.Meters;
+import org.pgregent.launcher.LogCapture;
+import org.pgregent.launcher.rest.metrics.Meters;
 
 class MeasuredDcsTest {
 
     private static final Duration CALL = Duration.ofSeconds(1);
 
     /**
-     * An unexpected exception of a store's client must count as a failed call. Otherwise it would end the agent, and with it the
-     * primary.
+     * An unexpected exception from a DCS client must count as a failed call. Otherwise it would terminate the agent and
+     * thereby stop the primary.
      */
     @Test
     void anUnexpectedExceptionIsAFailedCallAndLoggedOnce() {
@@ -26,7 +26,7 @@ class MeasuredDcsTest {
                     throw new IllegalStateException("odd answer");
                 });
         Dcs dcs = new MeasuredDcs(broken, new Meters());
-        try (Logged log = new Logged()) {
+        try (LogCapture log = new LogCapture()) {
             for (int i = 0; i < 2; i++) {
                 assertThatThrownBy(() -> dcs.readAll("/service/main", CALL))
                         .isInstanceOf(DcsIndeterminateException.class)

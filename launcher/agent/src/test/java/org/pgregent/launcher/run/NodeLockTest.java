@@ -8,14 +8,17 @@ import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.launcher.config.ConfigException;
+import org.pgregent.launcher.config.schema.ConfigException;
 
 class NodeLockTest {
 
-    /** Tries to take the lock from another process, because file locks do not work within one. */
-    public static final class Other {
+    /**
+     * A program that tries to take the lock. It runs as a separate process, because OS file locks only exclude other
+     * processes.
+     */
+    public static final class OtherProcess {
         public static void main(String[] args) {
-            try (NodeLock lock = NodeLock.take(Path.of(args[0]))) {
+            try (NodeLock lock = NodeLock.acquire(Path.of(args[0]))) {
                 System.exit(lock == null ? 2 : 0);
             } catch (ConfigException e) {
                 System.exit(e.getMessage().contains("regent.state_dir") ? 1 : 2);
@@ -23,12 +26,12 @@ class NodeLockTest {
         }
     }
 
-    private static int other(Path folder) throws Exception {
+    private static int lockFromOtherProcess(Path folder) throws Exception {
         Process process = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
                         System.getProperty("java.class.path"),
-                        Other.class.getName(),
+                        OtherProcess.class.getName(),
                         folder.toString())
                 .start();
         assertThat(process.waitFor(60, TimeUnit.SECONDS)).isTrue();
@@ -36,23 +39,23 @@ class NodeLockTest {
     }
 
     @Test
-    void aSecondAgentIsRefusedWhileTheFirstRunsAndLetInAfterwards(@TempDir Path folder) throws Exception {
+    void aSecondAgentGetsTheLockOnlyAfterTheFirstReleasesIt(@TempDir Path folder) throws Exception {
         Path state = folder.resolve("state");
-        try (NodeLock lock = NodeLock.take(state)) {
+        try (NodeLock lock = NodeLock.acquire(state)) {
             assertThat(lock).isNotNull();
-            assertThat(other(state)).isEqualTo(1);
-            assertThatThrownBy(() -> NodeLock.take(state))
+            assertThat(lockFromOtherProcess(state)).isEqualTo(1);
+            assertThatThrownBy(() -> NodeLock.acquire(state))
                     .as("within one program")
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContaining("another agent is running");
         }
-        assertThat(other(state)).isZero();
+        assertThat(lockFromOtherProcess(state)).isZero();
     }
 
     @Test
-    void anAgentThatTriesAgainIsLetInWhenTheFirstHasEnded(@TempDir Path state) throws Exception {
-        NodeLock first = NodeLock.take(state);
-        NodeLock.take(state, () -> {
+    void aRetryingAgentGetsTheLockOnceItIsReleased(@TempDir Path state) throws Exception {
+        NodeLock first = NodeLock.acquire(state);
+        NodeLock.acquire(state, () -> {
                     first.close();
                     return true;
                 })
@@ -60,11 +63,11 @@ class NodeLockTest {
     }
 
     @Test
-    void aFolderThatCannotBeMadeIsSaidWithTheSettingAndTheRemedy(@TempDir Path folder) throws Exception {
+    void failureToCreateTheDirectoryNamesTheSettingAndTheRemedy(@TempDir Path folder) throws Exception {
         Path file = Files.createFile(folder.resolve("file"));
-        assertThatThrownBy(() -> NodeLock.take(file.resolve("state")))
+        assertThatThrownBy(() -> NodeLock.acquire(file.resolve("state")))
                 .isInstanceOf(ConfigException.class)
-                .hasMessageContaining("regent.state_dir '" + file + "/state' cannot be made")
+                .hasMessageContaining("regent.state_dir '" + file + "/state' cannot be created")
                 .hasMessageContaining("install -d");
     }
 }

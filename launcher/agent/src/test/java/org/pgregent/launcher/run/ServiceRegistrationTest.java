@@ -21,31 +21,31 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Service;
 import org.pgregent.dcs.spi.ServiceRegistry;
-import org.pgregent.launcher.Logged;
+import org.pgregent.launcher.LogCapture;
 
 @Timeout(60)
 class ServiceRegistrationTest {
 
     private static final Duration TTL = Duration.ofSeconds(30);
 
-    /** Records all calls. Tests can make it fail or block. */
+    /** A service registry that records all calls. Tests can make it fail or block. */
     private static final class Registry implements ServiceRegistry {
-        private final LinkedBlockingQueue<Object> told = new LinkedBlockingQueue<>();
+        private final LinkedBlockingQueue<Object> calls = new LinkedBlockingQueue<>();
         private final AtomicInteger failures = new AtomicInteger();
         private volatile CountDownLatch gate = new CountDownLatch(0);
 
         @Override
         public void register(Service service, Duration timeout) throws DcsException {
-            tell(service);
+            recordCall(service);
         }
 
         @Override
         public void deregister(String id, Duration timeout) throws DcsException {
-            tell(id);
+            recordCall(id);
         }
 
-        private void tell(Object what) throws DcsException {
-            told.add(what);
+        private void recordCall(Object what) throws DcsException {
+            calls.add(what);
             try {
                 gate.await();
             } catch (InterruptedException e) {
@@ -57,7 +57,7 @@ class ServiceRegistrationTest {
         }
 
         Object next() throws InterruptedException {
-            Object next = told.poll(30, TimeUnit.SECONDS);
+            Object next = calls.poll(30, TimeUnit.SECONDS);
             assertThat(next).as("told in time").isNotNull();
             return next;
         }
@@ -100,31 +100,34 @@ class ServiceRegistrationTest {
                 Duration.ofSeconds(150));
     }
 
-    /** Waits until the last registration has succeeded, so that an equal one is not sent again. */
+    /**
+     * Reports the given node state to the service registration, as another HA cycle would. Sleeps before and after, so
+     * that the background thread can finish any call to the service registry.
+     */
     private void settle(String state, String role) throws InterruptedException {
         TimeUnit.MILLISECONDS.sleep(100);
-        registration.note(state, role, TTL);
+        registration.update(state, role, TTL);
         TimeUnit.MILLISECONDS.sleep(100);
     }
 
     @Test
-    void listsARunningNodeByItsRole() throws Exception {
-        registration.note("running", "replica", TTL);
+    void registersARunningNodeWithItsRole() throws Exception {
+        registration.update("running", "replica", TTL);
         assertThat(registry.next()).isEqualTo(expected("replica", "replica"));
         settle("running", "replica");
-        assertThat(registry.told).isEmpty();
-        registration.note("running", "primary", TTL);
+        assertThat(registry.calls).isEmpty();
+        registration.update("running", "primary", TTL);
         assertThat(registry.next()).isEqualTo(expected("primary", "primary", "master"));
         settle("running", "primary");
-        registration.note("running", "standby_leader", TTL);
+        registration.update("running", "standby_leader", TTL);
         assertThat(registry.next()).isEqualTo(expected("standby-leader", "standby-leader"));
     }
 
     @Test
     void followsAnAddressThatWasChanged() throws Exception {
-        registration.note("running", "replica", TTL);
+        registration.update("running", "replica", TTL);
         assertThat(((Service) registry.next()).host()).isEqualTo("10.0.0.1");
-        registration.postgresAt("postgres://10.0.0.9:5433/postgres");
+        registration.setConnUrl("postgres://10.0.0.9:5433/postgres");
         settle("running", "replica");
         Service service = (Service) registry.next();
         assertThat(service.host() + ":" + service.port()).isEqualTo("10.0.0.9:5433");
@@ -133,7 +136,7 @@ class ServiceRegistrationTest {
     @Test
     void aHostMayHaveAnyName() throws Exception {
         try (ServiceRegistration named = registration("batman", "patroni_1")) {
-            named.note("running", "replica", TTL);
+            named.update("running", "replica", TTL);
             Service service = (Service) registry.next();
             assertThat(service.host()).isEqualTo("patroni_1");
             assertThat(service.check()).hasToString("https://patroni_1:8008/replica");
@@ -141,14 +144,14 @@ class ServiceRegistrationTest {
     }
 
     @Test
-    void takesAStoppedNodeOffTheList() throws Exception {
-        registration.note("running", "replica", TTL);
+    void deregistersAStoppedNode() throws Exception {
+        registration.update("running", "replica", TTL);
         registry.next();
         settle("running", "replica");
-        try (Logged logged = new Logged()) {
-            registration.note("stopped", "replica", TTL);
+        try (LogCapture logged = new LogCapture()) {
+            registration.update("stopped", "replica", TTL);
             assertThat(registry.next()).isEqualTo("batman/n1");
-            registration.note("running", "primary", TTL);
+            registration.update("running", "primary", TTL);
             registry.next();
             assertThat(logged.lines())
                     .as("what tools look for")
@@ -158,57 +161,57 @@ class ServiceRegistrationTest {
     }
 
     @Test
-    void leavesTheListAloneInBetween() throws Exception {
+    void ignoresTransitionalStates() throws Exception {
         for (String state : List.of("starting", "stopping", "crashed", "creating replica")) {
-            registration.note(state, "replica", TTL);
+            registration.update(state, "replica", TTL);
         }
-        registration.note("running", "demoted", TTL);
-        registration.note("running", "uninitialized", TTL);
+        registration.update("running", "demoted", TTL);
+        registration.update("running", "uninitialized", TTL);
         registration.close();
-        assertThat(registry.told).isEmpty();
+        assertThat(registry.calls).isEmpty();
     }
 
     @Test
-    void anotherTtlIsAnotherService() throws Exception {
-        registration.note("running", "replica", TTL);
+    void registersAgainWhenTheTtlChanges() throws Exception {
+        registration.update("running", "replica", TTL);
         registry.next();
         settle("running", "replica");
-        registration.note("running", "replica", Duration.ofSeconds(20));
+        registration.update("running", "replica", Duration.ofSeconds(20));
         assertThat(((Service) registry.next()).forgottenAfter()).isEqualTo(Duration.ofSeconds(100));
     }
 
     @Test
-    void triesAgainAtTheNextPass() throws Exception {
+    void retriesInTheNextCycle() throws Exception {
         registry.failures.set(1);
-        registration.note("running", "replica", TTL);
+        registration.update("running", "replica", TTL);
         registry.next();
         settle("running", "replica");
         assertThat(registry.next()).isEqualTo(expected("replica", "replica"));
     }
 
     @Test
-    void neverKeepsTheLoopWaitingAndTellsTheNewestOnly() throws Exception {
+    void neverBlocksTheLoopAndSendsOnlyTheLatestState() throws Exception {
         registry.gate = new CountDownLatch(1);
-        registration.note("running", "replica", TTL);
+        registration.update("running", "replica", TTL);
         registry.next();
         long start = System.nanoTime();
         for (int i = 0; i < 100; i++) {
-            registration.note("running", i % 2 == 0 ? "replica" : "primary", TTL);
+            registration.update("running", i % 2 == 0 ? "replica" : "primary", TTL);
         }
-        registration.note("stopped", "replica", TTL);
+        registration.update("stopped", "replica", TTL);
         assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(10));
         registry.gate.countDown();
         assertThat(registry.next()).isEqualTo("batman/n1");
         registration.close();
-        assertThat(registry.told).isEmpty();
+        assertThat(registry.calls).isEmpty();
     }
 
     @Test
     void sendsTheLastChangeBeforeItCloses() {
-        registration.note("stopped", "replica", TTL);
+        registration.update("stopped", "replica", TTL);
         registration.close();
         registration.close();
-        assertThat(registry.told).containsExactly("batman/n1");
+        assertThat(registry.calls).containsExactly("batman/n1");
     }
 
     @Test
@@ -221,7 +224,7 @@ class ServiceRegistrationTest {
     }
 
     @Test
-    void withoutAListThereIsNothingToDo() {
+    void doesNothingWithoutARegistry() {
         try (ServiceRegistration none = new ServiceRegistration(
                 new LocalNode(
                         "b",
@@ -236,6 +239,6 @@ class ServiceRegistrationTest {
                 Optional.empty())) {
             none.onPass(null);
         }
-        assertThat(registry.told).isEmpty();
+        assertThat(registry.calls).isEmpty();
     }
 }

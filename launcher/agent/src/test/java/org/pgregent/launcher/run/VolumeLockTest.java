@@ -13,12 +13,12 @@ import org.junit.jupiter.api.io.TempDir;
 class VolumeLockTest {
 
     @Test
-    void aSecondAgentIsRefusedUntilTheFirstHasEnded(@TempDir Path data) throws Exception {
-        VolumeLock first = VolumeLock.take(data, data, () -> false);
-        assertThatThrownBy(() -> VolumeLock.take(data, data, () -> false))
+    void aSecondAgentIsRefusedUntilTheFirstHasExited(@TempDir Path data) throws Exception {
+        VolumeLock first = VolumeLock.acquire(data, data, () -> false);
+        assertThatThrownBy(() -> VolumeLock.acquire(data, data, () -> false))
                 .hasMessageContaining("another container uses");
         assertThat(data).isEmptyDirectory();
-        VolumeLock.take(data, data, () -> {
+        VolumeLock.acquire(data, data, () -> {
                     first.close();
                     return true;
                 })
@@ -27,18 +27,18 @@ class VolumeLockTest {
 
     @Test
     void whilePostgresRunsOnlyAnAgentThatSeesItGetsTheLock(@TempDir Path data, @TempDir Path unseen) throws Exception {
-        VolumeLock first = VolumeLock.take(data, data, () -> false);
+        VolumeLock first = VolumeLock.acquire(data, data, () -> false);
         Process postmaster =
                 new ProcessBuilder("sleep", "600").directory(data.toFile()).start();
         try {
             Files.writeString(data.resolve("postmaster.pid"), postmaster.pid() + "\n");
             first.close();
-            assertThatThrownBy(() -> VolumeLock.take(data, unseen, () -> false))
+            assertThatThrownBy(() -> VolumeLock.acquire(data, unseen, () -> false))
                     .hasMessageContaining("another container uses");
-            VolumeLock.take(data, data, () -> false).close();
+            VolumeLock.acquire(data, data, () -> false).close();
         } finally {
             postmaster.destroyForcibly().waitFor();
         }
-        VolumeLock.take(data, unseen, () -> true).close();
+        VolumeLock.acquire(data, unseen, () -> true).close();
     }
 }

@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.Properties;
 import org.pgregent.core.cluster.Json;
 
-/** Asks a local cluster's agents and servers; who does not answer is simply absent. */
+/** A REST and JDBC client for a {@link LocalCluster}. REST calls return empty if the agent does not answer. */
 public final class AgentClient {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
@@ -30,7 +30,7 @@ public final class AgentClient {
         this.cluster = cluster;
     }
 
-    /** A member as {@code /cluster} shows it. */
+    /** A member as reported by {@code GET /cluster}. */
     public record Member(String name, String role, String state, Optional<Long> timeline, Optional<Long> lag) {
         public boolean leads() {
             return role.equals("leader");
@@ -41,16 +41,11 @@ public final class AgentClient {
         }
     }
 
-    /** The status code; empty without an answer. */
-    public Optional<Integer> status(DemoNode node, String path) throws InterruptedException {
-        return get(node, path).map(HttpResponse::statusCode);
-    }
-
     public Optional<Map<String, Object>> document(DemoNode node, String path) throws InterruptedException {
         return get(node, path).flatMap(response -> Json.object(response.body()));
     }
 
-    private Optional<HttpResponse<String>> get(DemoNode node, String path) throws InterruptedException {
+    public Optional<HttpResponse<String>> get(DemoNode node, String path) throws InterruptedException {
         try {
             HttpRequest request = HttpRequest.newBuilder(URI.create(node.url(path)))
                     .timeout(TIMEOUT)
@@ -61,7 +56,7 @@ public final class AgentClient {
         }
     }
 
-    /** From the first agent that could read the store. */
+    /** Returns the members as reported by the first agent that can read the DCS. */
     public Optional<Map<String, Member>> members() throws InterruptedException {
         for (DemoNode node : cluster.nodes()) {
             Optional<Map<String, Object>> document = document(node, "/cluster");
@@ -88,7 +83,7 @@ public final class AgentClient {
                 map.get("lag") instanceof Number n ? Optional.of(n.longValue()) : Optional.empty());
     }
 
-    /** The node that has the leader key; empty if none has it or the store could not be read. */
+    /** Returns the node that holds the leader key, or empty if there is none or the DCS cannot be read. */
     public Optional<DemoNode> leader() throws InterruptedException {
         return members().flatMap(all -> all.values().stream()
                 .filter(Member::leads)
@@ -96,14 +91,12 @@ public final class AgentClient {
                 .map(member -> cluster.node(member.name())));
     }
 
-    /** What the node decided last and why. */
-    public Optional<String> because(DemoNode node) throws InterruptedException {
+    public Optional<String> lastReason(DemoNode node) throws InterruptedException {
         return document(node, "/regent/explain")
                 .map(document -> document.get("decision"))
                 .map(decision -> decision instanceof Map<?, ?> map ? String.valueOf(map.get("because")) : "");
     }
 
-    /** Straight to the node's PostgreSQL, as superuser, each wait limited. */
     public Connection connect(DemoNode node) throws SQLException {
         Properties properties = new Properties();
         properties.setProperty("user", LocalConfig.SUPERUSER);

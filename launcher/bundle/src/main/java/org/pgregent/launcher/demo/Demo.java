@@ -11,7 +11,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
-/** Starts the cluster and shows it until it is interrupted. */
 final class Demo {
 
     private static final Duration START = Duration.ofSeconds(120);
@@ -35,7 +34,6 @@ final class Demo {
         return client;
     }
 
-    /** Standard output goes to a screen. */
     private static boolean isTerminal() {
         try {
             String target = Files.readSymbolicLink(Path.of("/proc/self/fd/1")).toString();
@@ -45,19 +43,19 @@ final class Demo {
         }
     }
 
-    /** Returns when there is a leader and all others stream. */
+    /** Starts the cluster and waits until there is a leader and all standbys are streaming. */
     void start() throws IOException, InterruptedException, DemoException {
-        out.println("A cluster of " + cluster.nodes().size() + " in " + cluster.folder()
-                + ": starting agents, PostgreSQL and the quorum inside the agents ...");
+        out.println("Starting a cluster of " + cluster.nodes().size() + " nodes in " + cluster.directory()
+                + " (agents, PostgreSQL and embedded ZooKeeper) ...");
         cluster.startAll();
         Waits.until("a leader and " + (cluster.nodes().size() - 1) + " streaming replicas", START, cluster, () -> {
             show("starting");
-            return isWhole();
+            return isHealthy();
         });
         show("up");
     }
 
-    boolean isWhole() throws InterruptedException {
+    boolean isHealthy() throws InterruptedException {
         Optional<Map<String, AgentClient.Member>> members = client.members();
         return members.isPresent()
                 && members.get().size() == cluster.nodes().size()
@@ -66,7 +64,7 @@ final class Demo {
                 && members.get().values().stream().anyMatch(AgentClient.Member::leads);
     }
 
-    /** On a terminal the screen is drawn anew; elsewhere a table is printed when anything but positions has changed. */
+    /** Redraws the member table. If the output is not a terminal, prints it only when a member's status changes. */
     void show(String headline) throws InterruptedException {
         List<DemoTable.Row> rows = rows();
         List<String> table = DemoTable.render(rows, WIDTH);
@@ -95,17 +93,17 @@ final class Demo {
         out.println("  Connect to the primary (" + node.name() + "):");
         out.println("    PGPASSFILE=" + cluster.pgpass() + " psql -h 127.0.0.1 -p " + node.postgresPort() + " -U "
                 + LocalConfig.SUPERUSER + " postgres");
-        out.println("  Ask an agent:      curl -s " + node.url("/cluster") + "  or  " + node.url("/regent/explain"));
-        out.println("  Logs:              " + cluster.folder() + "/n*/agent.log");
+        out.println("  Query an agent:    curl -s " + node.url("/cluster") + "  or  " + node.url("/regent/explain"));
+        out.println("  Logs:              " + cluster.directory() + "/n*/agent.log");
         out.println(
-                "  Break something:   kill -9 the agent or PostgreSQL of a node and watch. Ctrl-C ends and removes all of it.");
+                "  Break something:   kill -9 the agent or PostgreSQL of a node and watch. Ctrl-C stops and removes the cluster.");
     }
 
     private List<DemoTable.Row> rows() throws InterruptedException {
         Map<String, AgentClient.Member> members = client.members().orElse(Map.of());
         List<DemoTable.Row> rows = new ArrayList<>();
         for (DemoNode node : cluster.nodes()) {
-            Optional<String> because = client.because(node);
+            Optional<String> because = client.lastReason(node);
             AgentClient.Member member = members.get(node.name());
             if (because.isEmpty() && member == null) {
                 rows.add(DemoTable.Row.silent(node.name()));

@@ -3,61 +3,67 @@ package org.pgregent.launcher.demo;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.concurrent.Callable;
-import org.pgregent.launcher.Jvm;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.process.Scratch;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** A cluster on this machine, to look at. */
 @Command(
         name = "demo",
         mixinStandardHelpOptions = true,
         usageHelpWidth = 120,
         description = {
-            "Makes a cluster of three on this machine: three agents, each with its PostgreSQL and its part of the quorum, in a"
-                    + " temporary folder and on free ports. Shows who leads and why, until Ctrl-C removes all of it."
+            "Runs a three-node cluster on this machine: three agents, each with PostgreSQL and an embedded ZooKeeper server, in a"
+                    + " temporary directory and on free ports. Shows each node's role and last decision until Ctrl-C removes the cluster."
         })
 public final class DemoCommand implements Callable<Integer> {
 
     @Option(
             names = "--kill-primary",
-            description = "Kill the primary, show the failover with times, check that no row was lost, and end.")
+            description = "Kill the primary, show the failover with timings, check that no row was lost, and exit.")
     private boolean killPrimary;
 
-    /** Read by {@code bin/regent}, which installs PostgreSQL and Java before it starts this program. */
-    @Option(names = "--yes", description = "In a clone: install what is missing without asking.")
+    /** Unused in Java: the {@code bin/regent} script reads this option before it starts the JVM. */
+    @Option(
+            names = "--yes",
+            description = "In a Git checkout: install missing prerequisites (PostgreSQL, Java) without prompting.")
     boolean yes;
 
     @Override
     public Integer call() throws IOException, InterruptedException {
         PrintStream out = System.out;
-        if (!PostgresPrograms.areThere()) {
+        if (!PostgresPrograms.areInstalled()) {
             System.err.println("PostgreSQL's programs (initdb, postgres, ...) are not in PATH: install PostgreSQL"
                     + " (Debian: apt-get install postgresql), then try again.");
             return 1;
         }
         LocalCluster cluster;
         try {
-            cluster = LocalCluster.create("demo", 3, LocalCluster.Timers.SHORT, Jvm.ownClassPath());
+            List<DemoNode.Host> hosts = Collections.nCopies(3, DemoNode.Host.LOOPBACK);
+            List<Integer> ports = Scratch.freePorts(hosts.size() * LocalCluster.PORTS_PER_NODE);
+            cluster = LocalCluster.create("demo", LocalCluster.Timers.SHORT, Jvm.ownClassPath(), ports, hosts);
         } catch (IOException e) {
-            System.err.println("the demo cannot start: " + e.getMessage());
+            System.err.println("Could not start the demo: " + e.getMessage());
             return 1;
         }
-        // Also on Ctrl-C: then this thread is still somewhere in the middle.
+        // On Ctrl-C the try block below never closes the cluster, so a shutdown hook does.
         Runtime.getRuntime().addShutdownHook(new Thread(cluster::close, "cleaning-up"));
         try (cluster) {
             Demo demo = new Demo(cluster, out);
             demo.start();
             if (killPrimary) {
-                new FailoverStory(cluster, demo, out).tell();
+                new FailoverDemo(cluster, demo, out).run();
                 out.println();
-                out.println("Stopping and removing it all ...");
+                out.println("Stopping and removing the cluster ...");
                 return 0;
             }
             demo.howToConnect();
             while (true) {
                 Thread.sleep(Duration.ofSeconds(1).toMillis());
-                demo.show("running; Ctrl-C ends it");
+                demo.show("running; press Ctrl-C to stop");
             }
         } catch (DemoException e) {
             System.err.println(e.getMessage());

@@ -10,7 +10,6 @@ import java.nio.file.attribute.UserPrincipal;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -20,63 +19,44 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.Jvm;
-import org.pgregent.launcher.Scratch;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.process.Scratch;
 import org.pgregent.launcher.security.AsUser;
 
 /**
- * Agents on this machine, each a process of its own with its PostgreSQL, in one temporary folder on free ports of the loopback.
- * Started by root they run as {@code postgres}. Closing it leaves no process and no folder. Used by one thread, but for
- * {@link #close}.
+ * A cluster on this machine, in a temporary directory, with one agent process and one PostgreSQL per node. If started
+ * by root, the agents run as {@code postgres}. Only {@link #close} is thread-safe.
  */
 public final class LocalCluster implements AutoCloseable {
 
     public static final int PORTS_PER_NODE = 5;
 
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
 
-    /** With a fifth of a second each at least: a killed process that waits for a slow disk is not gone at once. */
-    private static final int ROUNDS_OF_KILLING = 300;
+    /** The maximum number of attempts to kill leftover processes. High, because disk I/O can delay an exit. */
+    private static final int KILL_ATTEMPTS = 300;
 
-    private final Path folder;
+    private final Path directory;
     private final Optional<AsUser> user;
     private String classPath;
-    private final LocalConfig.Shape shape;
+    private final LocalConfig.SharedSettings settings;
     private final List<DemoNode> nodes;
     private final Map<Integer, Process> agents = new TreeMap<>();
     private volatile boolean closed;
 
-    /** How fast it is to fail over; in seconds. */
     public record Timers(int ttl, int loopWait, int retryTimeout) {
-        /** Fit for a demonstration: the shortest the embedded quorum can keep. */
+        /** The shortest timers that the embedded ZooKeeper supports, for a fast demo. */
         public static final Timers SHORT = new Timers(5, 1, 1);
     }
 
-    /** Makes the folder and the configurations, starts nothing. */
-    public static LocalCluster create(String purpose, int size, Timers timers, String classPath)
-            throws IOException, InterruptedException {
-        return create(purpose, timers, classPath, Scratch.freePorts(size * PORTS_PER_NODE));
-    }
-
-    /** @param ports free ones, {@link #PORTS_PER_NODE} for each node there is to be */
-    public static LocalCluster create(String purpose, Timers timers, String classPath, List<Integer> ports)
-            throws IOException, InterruptedException {
-        return create(
-                purpose,
-                timers,
-                classPath,
-                ports,
-                Collections.nCopies(ports.size() / PORTS_PER_NODE, DemoNode.Host.LOOPBACK));
-    }
-
-    /** @param hosts one for each node */
+    /** Writes the configuration files but starts nothing. Needs {@link #PORTS_PER_NODE} free ports per node. */
     public static LocalCluster create(
             String purpose, Timers timers, String classPath, List<Integer> ports, List<DemoNode.Host> hosts)
             throws IOException, InterruptedException {
-        Optional<AsUser> user = AsUser.amRoot() ? AsUser.named("postgres") : Optional.empty();
-        if (AsUser.amRoot() && user.isEmpty()) {
+        Optional<AsUser> user = AsUser.isRunningAsRoot() ? AsUser.named("postgres") : Optional.empty();
+        if (AsUser.isRunningAsRoot() && user.isEmpty()) {
             throw new IOException(
-                    "there is no user postgres to run PostgreSQL as: install PostgreSQL, or run this as another user than root");
+                    "the user postgres does not exist: install PostgreSQL, or run this command as a user other than root");
         }
         Path folder = Files.createTempDirectory("pgregent-" + purpose + "-").toRealPath();
         LocalCluster cluster = new LocalCluster(folder, user, ports, hosts, timers, classPath);
@@ -90,17 +70,17 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     private LocalCluster(
-            Path folder,
+            Path directory,
             Optional<AsUser> user,
             List<Integer> ports,
             List<DemoNode.Host> hosts,
             Timers timers,
             String classPath) {
-        this.folder = folder;
+        this.directory = directory;
         this.user = user;
         byte[] secret = new byte[12];
         new SecureRandom().nextBytes(secret);
-        this.shape = new LocalConfig.Shape(
+        this.settings = new LocalConfig.SharedSettings(
                 "demo",
                 new LocalConfig.Timers(
                         timers.ttl(), timers.loopWait(), timers.retryTimeout(), Math.min(timers.ttl(), 20)),
@@ -111,7 +91,7 @@ public final class LocalCluster implements AutoCloseable {
             made.add(new DemoNode(
                     i,
                     "n" + i,
-                    folder.resolve("n" + i),
+                    directory.resolve("n" + i),
                     hosts.get(i - 1),
                     own.get(0),
                     own.get(1),
@@ -124,24 +104,25 @@ public final class LocalCluster implements AutoCloseable {
     private void prepare() throws IOException, InterruptedException {
         for (DemoNode node : nodes) {
             Files.createDirectory(
-                    node.folder(), PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-            writePrivate(node.configFile(), Json.spaced(LocalConfig.of(node, nodes, shape)));
-            giveAway(node.folder());
+                    node.directory(),
+                    PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+            writePrivate(node.configFile(), Json.spaced(LocalConfig.of(node, nodes, settings)));
+            chownToUser(node.directory());
         }
         StringBuilder passwords = new StringBuilder();
         nodes.forEach(node -> passwords.append(
-                node.at(node.postgresPort()) + ":*:" + LocalConfig.SUPERUSER + ":" + shape.password() + "\n"));
+                node.at(node.postgresPort()) + ":*:" + LocalConfig.SUPERUSER + ":" + settings.password() + "\n"));
         writePrivate(pgpass(), passwords.toString());
-        giveAway(folder);
+        chownToUser(directory);
     }
 
     private void writePrivate(Path file, String content) throws IOException {
         Files.createFile(file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
         Files.writeString(file, content);
-        giveAway(file);
+        chownToUser(file);
     }
 
-    private void giveAway(Path file) throws IOException {
+    private void chownToUser(Path file) throws IOException {
         if (user.isPresent()) {
             UserPrincipal owner = file.getFileSystem()
                     .getUserPrincipalLookupService()
@@ -161,29 +142,19 @@ public final class LocalCluster implements AutoCloseable {
                 .orElseThrow();
     }
 
-    public Path folder() {
-        return folder;
+    public Path directory() {
+        return directory;
     }
 
-    /** For {@code PGPASSFILE}. */
     public Path pgpass() {
-        return folder.resolve("pgpass");
+        return directory.resolve("pgpass");
     }
 
     public String password() {
-        return shape.password();
+        return settings.password();
     }
 
-    /** Replaces a node's configuration; it counts from its next start. */
-    public void configure(DemoNode node, Map<String, Object> config) throws IOException {
-        Files.writeString(node.configFile(), Json.spaced(config));
-    }
-
-    public Map<String, Object> configuration(DemoNode node) throws IOException {
-        return Json.object(Files.readString(node.configFile())).orElseThrow();
-    }
-
-    /** Another version of the program, for agents that are started from now on. */
+    /** Sets the class path for agents started from now on, so that they run another version of pgregent. */
     public void runFrom(String otherClassPath) {
         classPath = otherClassPath;
     }
@@ -194,7 +165,7 @@ public final class LocalCluster implements AutoCloseable {
         }
     }
 
-    /** A session of its own, so that Ctrl-C in the terminal reaches the demo only. */
+    /** Starts the node's agent in a new session (setsid), so that Ctrl-C in the terminal reaches only the demo. */
     public void start(DemoNode node) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("setsid"));
         command.addAll(node.host().prefix());
@@ -209,7 +180,7 @@ public final class LocalCluster implements AutoCloseable {
         agents.put(node.number(), builder.start());
     }
 
-    /** What the user may not read is copied, once, and with an archive of loaded classes beside it. */
+    /** Returns the class path, with each jar that the agents' OS user cannot read replaced by a readable copy. */
     private String readableClassPath() throws IOException, InterruptedException {
         if (user.isEmpty()) {
             return classPath;
@@ -217,7 +188,7 @@ public final class LocalCluster implements AutoCloseable {
         List<String> places = new ArrayList<>();
         for (String place : classPath.split(":")) {
             Path original = Path.of(place).toAbsolutePath();
-            Path copy = folder.resolve("lib").resolve(original.getFileName());
+            Path copy = directory.resolve("lib").resolve(original.getFileName());
             if (Files.exists(copy) || !user.get().can("-r", original)) {
                 copyOnce(original, copy);
                 places.add(copy.toString());
@@ -237,15 +208,15 @@ public final class LocalCluster implements AutoCloseable {
                     original + " cannot be read by " + user.orElseThrow().name() + ": build and run the jar");
         }
         Files.createDirectories(copy.getParent());
-        giveAway(copy.getParent());
+        chownToUser(copy.getParent());
         Files.copy(original, copy);
-        giveAway(copy);
+        chownToUser(copy);
         Process archiving = new ProcessBuilder(user.orElseThrow().prefix(Jvm.archiveCommand(copy)))
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                 .directory(Path.of("/").toFile())
                 .start();
-        // Without it everything works, only slower.
+        // Give up after a timeout: the CDS archive only speeds up startup.
         if (!archiving.waitFor(90, TimeUnit.SECONDS)) {
             archiving.destroyForcibly();
         }
@@ -255,14 +226,13 @@ public final class LocalCluster implements AutoCloseable {
         return Optional.ofNullable(agents.get(node.number()));
     }
 
-    /** The agent alone, at once; its PostgreSQL and its guard live on. */
+    /** Kills the agent with SIGKILL and leaves its PostgreSQL and its guard running. */
     public void killAgent(DemoNode node) throws InterruptedException {
         Process agent = agents.get(node.number());
         agent.destroyForcibly();
         agent.waitFor();
     }
 
-    /** Every process of its PostgreSQL at once, without a chance to tidy up. */
     public void killPostgres(DemoNode node) {
         LocalProcesses.postmaster(node.dataDir()).ifPresent(postmaster -> {
             List<ProcessHandle> children = postmaster.descendants().toList();
@@ -271,28 +241,11 @@ public final class LocalCluster implements AutoCloseable {
         });
     }
 
-    /** Any signal, without SIG, to the agent. */
-    public void signalAgent(DemoNode node, String signal) throws IOException, InterruptedException {
-        LocalProcesses.signal(signal, agents.get(node.number()).pid());
-    }
-
-    public Optional<Long> postmasterPid(DemoNode node) {
-        return LocalProcesses.postmaster(node.dataDir()).map(ProcessHandle::pid);
-    }
-
-    /** A postmaster of this node lives. */
-    public boolean isPostgresAlive(DemoNode node) {
-        return LocalProcesses.postmaster(node.dataDir())
-                .map(postmaster -> LocalProcesses.isAlive(postmaster.pid()))
-                .orElse(false);
-    }
-
-    /** It is being removed, or is gone. */
     boolean isClosed() {
         return closed;
     }
 
-    /** Ends the agents in order, then kills what is left, then removes the folder. Idempotent, from any thread. */
+    /** Stops the agents with SIGTERM, kills any remaining processes and deletes the directory. Idempotent. */
     @Override
     public synchronized void close() {
         if (closed) {
@@ -300,7 +253,7 @@ public final class LocalCluster implements AutoCloseable {
         }
         closed = true;
         agents.values().forEach(Process::destroy);
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
+        long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
         boolean interrupted = false;
         try {
             for (Process agent : agents.values()) {
@@ -311,9 +264,9 @@ public final class LocalCluster implements AutoCloseable {
         }
         try {
             killTheRest();
-            Scratch.delete(folder);
+            Scratch.delete(directory);
         } catch (IOException e) {
-            throw new UncheckedIOException("remove " + folder + " by hand", e);
+            throw new UncheckedIOException("could not clean up " + directory + "; remove it manually", e);
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
@@ -321,7 +274,7 @@ public final class LocalCluster implements AutoCloseable {
         }
     }
 
-    /** Postmasters are asked first: killed, they would leave their piece of shared memory behind. */
+    /** Kills the remaining processes. Postmasters get SIGQUIT first, because SIGKILL would leak their shared memory. */
     private void killTheRest() throws IOException {
         for (DemoNode node : nodes) {
             LocalProcesses.postmaster(node.dataDir()).ifPresent(postmaster -> {
@@ -335,8 +288,8 @@ public final class LocalCluster implements AutoCloseable {
                 }
             });
         }
-        for (int round = 0; round < ROUNDS_OF_KILLING; round++) {
-            List<ProcessHandle> left = LocalProcesses.of(folder).stream()
+        for (int round = 0; round < KILL_ATTEMPTS; round++) {
+            List<ProcessHandle> left = LocalProcesses.of(directory).stream()
                     .filter(p -> LocalProcesses.isAlive(p.pid()))
                     .toList();
             if (left.isEmpty()) {
@@ -353,12 +306,10 @@ public final class LocalCluster implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (ExecutionException | TimeoutException stillThere) {
-            // The next round looks again.
             return;
         }
     }
 
-    /** The last lines of a node's log, for failures. */
     public String logTail(DemoNode node, int lines) throws IOException {
         List<String> all =
                 Files.exists(node.log()) ? Files.readAllLines(node.log(), StandardCharsets.UTF_8) : List.of();

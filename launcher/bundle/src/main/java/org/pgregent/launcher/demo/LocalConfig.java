@@ -5,20 +5,19 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Writes the configuration of a {@link LocalCluster}'s members: everything on the loopback, a quorum of their own. */
+/** Builds the configuration of a {@link LocalCluster} member, which uses the embedded ZooKeeper as its DCS. */
 final class LocalConfig {
 
     static final String SUPERUSER = "postgres";
 
     private LocalConfig() {}
 
-    /** How fast, and with which password. All in seconds. */
-    record Shape(String scope, Timers timers, String password) {}
+    record SharedSettings(String scope, Timers timers, String password) {}
 
-    /** @param minimumTtl what the members accept */
+    /** The cluster's ttl, loop_wait and retry_timeout, and regent.minimum_ttl, all in seconds. */
     record Timers(int ttl, int loopWait, int retryTimeout, int minimumTtl) {}
 
-    static Map<String, Object> of(DemoNode node, List<DemoNode> all, Shape shape) {
+    static Map<String, Object> of(DemoNode node, List<DemoNode> all, SharedSettings shape) {
         Map<String, Object> config = new LinkedHashMap<>();
         config.put("scope", shape.scope());
         config.put("name", node.name());
@@ -38,7 +37,7 @@ final class LocalConfig {
                                 "id",
                                 node.number(),
                                 "data_dir",
-                                node.folder().resolve("quorum").toString(),
+                                node.directory().resolve("quorum").toString(),
                                 "secret",
                                 shape.password() + "-quorum",
                                 "servers",
@@ -50,14 +49,14 @@ final class LocalConfig {
                         node.stateDir().toString(),
                         "minimum_ttl",
                         shape.timers().minimumTtl()));
-        // The demo and the tests kill guards, which must not reset this machine.
+        // Disable the watchdog: it would reboot this machine when the demo or a test kills the guard process.
         config.put("watchdog", Map.of("mode", "off"));
         config.put("bootstrap", bootstrap(shape));
         config.put("postgresql", postgresql(node, shape));
         return config;
     }
 
-    private static Map<String, Object> bootstrap(Shape shape) {
+    private static Map<String, Object> bootstrap(SharedSettings shape) {
         Map<String, Object> dcs = ordered(
                 "ttl", shape.timers().ttl(),
                 "loop_wait", shape.timers().loopWait(),
@@ -68,12 +67,12 @@ final class LocalConfig {
         return ordered("dcs", dcs, "initdb", List.of("data-checksums", Map.of("encoding", "UTF8")), "pg_hba", hba);
     }
 
-    private static Map<String, Object> postgresql(DemoNode node, Shape shape) {
+    private static Map<String, Object> postgresql(DemoNode node, SharedSettings shape) {
         return ordered(
                 "listen", node.at(node.postgresPort()),
                 "connect_address", node.at(node.postgresPort()),
                 "data_dir", node.dataDir().toString(),
-                "pgpass", node.folder().resolve("pgpass.agent").toString(),
+                "pgpass", node.directory().resolve("pgpass.agent").toString(),
                 "authentication",
                         ordered(
                                 "superuser", login(SUPERUSER, shape),
@@ -83,11 +82,11 @@ final class LocalConfig {
                                 "shared_buffers",
                                 "16MB",
                                 "unix_socket_directories",
-                                node.folder().toString()));
+                                node.directory().toString()));
     }
 
-    /** Another program may listen at PostgreSQL's address: so no password is sent in clear. */
-    private static Map<String, Object> login(String user, Shape shape) {
+    /** Forbids cleartext password authentication, because another program could listen on PostgreSQL's port. */
+    private static Map<String, Object> login(String user, SharedSettings shape) {
         return ordered("username", user, "password", shape.password(), "require_auth", "!password");
     }
 

@@ -9,18 +9,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** Finds and signals the processes that belong to a folder. Only those: the folder's name is unique. */
-final class LocalProcesses {
+/** Finds and signals the processes that use a given directory, such as a demo cluster's temporary one. */
+public final class LocalProcesses {
 
     private static final Path PROC = Path.of("/proc");
 
     private LocalProcesses() {}
 
     /**
-     * The postmaster of a data folder, if its pid file names a process that works there, or was started for it: in a container, root may
-     * not see where the processes of other accounts work.
+     * Returns the process in postmaster.pid if the data directory is its working directory or is on its command line.
+     * Both are checked, because root in a container may be unable to read other users' working directories.
      */
-    static Optional<ProcessHandle> postmaster(Path dataDir) {
+    public static Optional<ProcessHandle> postmaster(Path dataDir) {
         try {
             String first =
                     Files.readAllLines(dataDir.resolve("postmaster.pid")).get(0).strip();
@@ -32,8 +32,8 @@ final class LocalProcesses {
         }
     }
 
-    /** All that work in the folder or have it on their command line. */
-    static List<ProcessHandle> of(Path folder) throws IOException {
+    /** Returns the processes that work in or below the directory, or whose command line mentions it. */
+    public static List<ProcessHandle> of(Path folder) throws IOException {
         List<ProcessHandle> found = new ArrayList<>();
         try (DirectoryStream<Path> entries = Files.newDirectoryStream(PROC, "[0-9]*")) {
             for (Path entry : entries) {
@@ -58,8 +58,8 @@ final class LocalProcesses {
         return title(pid).contains(folder + "/");
     }
 
-    /** The command line, or what the process has made of it; empty if it is gone or not ours to see. */
-    static String title(long pid) {
+    /** Returns the command line or process title, or an empty string if the process has exited or is inaccessible. */
+    public static String title(long pid) {
         try {
             return new String(Files.readAllBytes(PROC.resolve(pid + "/cmdline")), StandardCharsets.UTF_8);
         } catch (IOException goneOrNotOurs) {
@@ -67,7 +67,7 @@ final class LocalProcesses {
         }
     }
 
-    /** A zombie counts as dead. */
+    /** Returns whether the process is running. A zombie counts as dead. */
     static boolean isAlive(long pid) {
         try {
             String stat = Files.readString(PROC.resolve(pid + "/stat"), StandardCharsets.ISO_8859_1);
@@ -77,7 +77,7 @@ final class LocalProcesses {
         }
     }
 
-    static void signal(String signal, long pid) throws IOException, InterruptedException {
+    public static void signal(String signal, long pid) throws IOException, InterruptedException {
         new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.DISCARD)

@@ -5,12 +5,11 @@ import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Programs;
 
-/** Whether PostgreSQL's programs are on this machine. In a clone, {@code bin/regent demo} installs them before it comes here. */
 final class PostgresPrograms {
 
     private PostgresPrograms() {}
 
-    static boolean areThere() {
+    static boolean areInstalled() {
         try {
             new Programs(Optional.empty(), Map.of()).find("initdb");
             return true;

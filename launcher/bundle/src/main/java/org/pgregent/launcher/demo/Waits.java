@@ -3,46 +3,44 @@ package org.pgregent.launcher.demo;
 import java.io.IOException;
 import java.time.Duration;
 
-/** Waits for other processes, which cannot wake this one: so it looks again and again. */
 public final class Waits {
 
-    private static final Duration PAUSE = Duration.ofMillis(25);
+    private static final Duration FAST_POLL = Duration.ofMillis(25);
 
-    /** What was not there soon is not seen sooner for being looked for more often; looking costs who is waited for. */
-    private static final Duration LATER = Duration.ofMillis(100);
+    /** The polling interval once a wait has lasted {@link #FAST_POLL_PERIOD}. It is longer, to save CPU time. */
+    private static final Duration SLOW_POLL = Duration.ofMillis(100);
 
-    private static final Duration SOON = Duration.ofSeconds(2);
+    private static final Duration FAST_POLL_PERIOD = Duration.ofSeconds(2);
 
     private Waits() {}
 
-    /** It did not become true in time. */
-    public static final class InVain extends DemoException {
+    public static final class WaitTimeoutException extends DemoException {
         private static final long serialVersionUID = 1;
 
-        InVain(String message) {
+        WaitTimeoutException(String message) {
             super(message);
         }
     }
 
-    /** Something that becomes true. */
     public interface Condition {
         boolean holds() throws DemoException, InterruptedException, IOException;
     }
 
-    /** Returns the nanoTime at which it was first seen to hold; fails, with the agents' last words, when it does not in time. */
+    /** Returns the nanoTime at which the condition held. On timeout, throws with the tail of each agent's log. */
     public static long until(String what, Duration atMost, LocalCluster cluster, Condition condition)
             throws DemoException, InterruptedException, IOException {
         long began = System.nanoTime();
         long deadline = began + atMost.toNanos();
         while (!condition.holds()) {
             if (System.nanoTime() - deadline > 0) {
-                StringBuilder words = new StringBuilder("waited " + atMost.toSeconds() + " s in vain for " + what);
+                StringBuilder message =
+                        new StringBuilder("timed out after " + atMost.toSeconds() + " s waiting for " + what);
                 for (DemoNode node : cluster.nodes()) {
-                    words.append("\n--- ").append(node.name()).append(":\n").append(cluster.logTail(node, 15));
+                    message.append("\n--- ").append(node.name()).append(":\n").append(cluster.logTail(node, 15));
                 }
-                throw new InVain(words.toString());
+                throw new WaitTimeoutException(message.toString());
             }
-            Thread.sleep((System.nanoTime() - began < SOON.toNanos() ? PAUSE : LATER).toMillis());
+            Thread.sleep((System.nanoTime() - began < FAST_POLL_PERIOD.toNanos() ? FAST_POLL : SLOW_POLL).toMillis());
         }
         return System.nanoTime();
     }

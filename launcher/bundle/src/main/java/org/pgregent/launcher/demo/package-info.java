@@ -1,2 +1,2 @@
-/** A whole cluster on one machine, to look at, to break, and to learn from. */
+/** Runs a complete demo cluster on one machine. Internal API. */
 package org.pgregent.launcher.demo;

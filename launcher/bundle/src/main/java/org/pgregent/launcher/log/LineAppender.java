@@ -10,31 +10,30 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.rest.Backlog;
+import org.pgregent.launcher.rest.LogBacklog;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.Marker;
 
-/** Makes lines of records and hands them on. The logging thread formats, another one writes. */
+/** A Logback appender that formats each event on the logging thread and queues the line for a writer thread. */
 final class LineAppender extends AppenderBase<ILoggingEvent> {
 
     private static final Logger LOG = LoggerFactory.getLogger(LineAppender.class);
 
-    /** What the agent marks the sentences of its passes with. */
+    /** The SLF4J marker of the status lines that the agent logs in every HA cycle. */
     private static final String HEARTBEAT = "heartbeat";
 
-    /** A disk or a machine may well stand still for some seconds, and the last lines are those that tell why an agent has ended. */
-    private static final int PATIENCE_SECONDS = 10;
+    /** The timeout for writing queued lines. It is long so that a slow disk does not lose the lines before an exit. */
+    private static final int FLUSH_TIMEOUT_SECONDS = 10;
 
-    /** How lines are made, and where they go. */
     private record Target(LineFormat format, LineQueue queue, boolean deduplicate) {
         static Target of(LogConfig config, OutputStream out) {
             LineQueue queue = new LineQueue(
                     out,
                     config.queue(),
                     lost -> LOG.warn("QueueHandler has lost {} log records", lost),
-                    failure -> System.err.println("the log cannot be written: " + failure.getMessage()
-                            + "; what is logged meanwhile is lost, make room or correct log.dir"));
+                    failure -> System.err.println("Could not write the log: " + failure.getMessage()
+                            + "; log lines are lost until you free disk space or correct log.dir"));
             return new Target(LineFormat.of(config), queue, config.deduplicate());
         }
     }
@@ -42,15 +41,12 @@ final class LineAppender extends AppenderBase<ILoggingEvent> {
     private final Map<String, String> heartbeats = new HashMap<>();
     private Target target;
 
-    /** @param out closed when another one takes its place */
     LineAppender(LogConfig config, OutputStream out) {
         this.target = Target.of(config, out);
         setName("program");
     }
 
-    /**
-     * No record is lost in between, none comes twice. Returns whether the former output has taken all that was meant for it.
-     */
+    /** Switches the destination without losing or repeating lines. Returns whether the old queue was fully written. */
     boolean redirect(LogConfig config, OutputStream out) {
         Target next = Target.of(config, out);
         Target former;
@@ -59,18 +55,20 @@ final class LineAppender extends AppenderBase<ILoggingEvent> {
             target = next;
         }
         try {
-            return former.queue().close(PATIENCE_SECONDS, TimeUnit.SECONDS);
+            return former.queue().close(FLUSH_TIMEOUT_SECONDS, TimeUnit.SECONDS);
         } catch (IOException e) {
-            LOG.warn("the former log could not be closed: {}", e.getMessage());
+            LOG.warn(
+                    "Could not close the previous log file; continuing with the new log destination: {}",
+                    e.getMessage());
             return false;
         }
     }
 
-    synchronized Backlog backlog() {
+    synchronized LogBacklog backlog() {
         return target.queue().backlog();
     }
 
-    /** The caller of this holds the lock of this object. */
+    /** AppenderBase calls this method while holding this object's lock. */
     @Override
     protected void append(ILoggingEvent event) {
         if (!target.deduplicate() || !isRepeated(event)) {
@@ -78,7 +76,7 @@ final class LineAppender extends AppenderBase<ILoggingEvent> {
         }
     }
 
-    /** Two kinds of them take turns, so each is compared with the last of its kind. */
+    /** Returns whether a per-cycle status line has the same text as the last one with the same format string. */
     private boolean isRepeated(ILoggingEvent event) {
         List<Marker> markers = event.getMarkerList();
         return markers != null

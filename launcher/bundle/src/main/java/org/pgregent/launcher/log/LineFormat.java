@@ -11,7 +11,7 @@ import org.pgregent.launcher.config.LogConfig;
 import org.pgregent.launcher.config.LogFormat;
 import org.pgregent.launcher.config.LogFormat.Part;
 
-/** Makes a line of a record, in Patroni's format: Python's {@code %(name)s}, or JSON. */
+/** Formats a log event as Patroni does: with a Python {@code %(name)s} pattern or as JSON. */
 public final class LineFormat {
 
     private final Function<ILoggingEvent, String> line;
@@ -21,21 +21,21 @@ public final class LineFormat {
     }
 
     public static LineFormat of(LogConfig config) {
-        Fields fields = new Fields(Strftime.of(config.dateFormat()), config.tracesOnlyAtDebug());
+        LogRecordFields fields = new LogRecordFields(Strftime.of(config.dateFormat()), config.tracesOnlyAtDebug());
         if (config.json()) {
-            Map<String, String> shown = LogFormat.shown(config.format());
+            Map<String, String> shown = LogFormat.jsonFieldNames(config.format());
             return new LineFormat(event -> json(event, fields, shown, config.staticFields()));
         }
         List<Part> parts = LogFormat.parts(String.valueOf(config.format()));
         return new LineFormat(event -> text(event, fields, parts));
     }
 
-    /** Without the end of the line. */
+    /** Returns the formatted event without a trailing newline. */
     String of(ILoggingEvent event) {
         return line.apply(event);
     }
 
-    private static String text(ILoggingEvent event, Fields fields, List<Part> parts) {
+    private static String text(ILoggingEvent event, LogRecordFields fields, List<Part> parts) {
         StringBuilder text = new StringBuilder();
         for (Part part : parts) {
             text.append(
@@ -49,7 +49,7 @@ public final class LineFormat {
     }
 
     private static String json(
-            ILoggingEvent event, Fields fields, Map<String, String> shown, Map<String, Object> staticFields) {
+            ILoggingEvent event, LogRecordFields fields, Map<String, String> shown, Map<String, Object> staticFields) {
         Map<String, Object> record = new LinkedHashMap<>();
         shown.forEach((field, name) -> record.put(name, fields.get(field, event)));
         record.putAll(staticFields);
@@ -57,7 +57,7 @@ public final class LineFormat {
         return Json.spaced(record);
     }
 
-    /** What Python turns into the wanted kind by itself. */
+    /** Converts the value to the type that the format specifier needs, as Python's % operator does implicitly. */
     private static Object fit(String conversion, Object value) {
         char kind = conversion.charAt(conversion.length() - 1);
         if (kind == 's' || !(value instanceof Number number)) {

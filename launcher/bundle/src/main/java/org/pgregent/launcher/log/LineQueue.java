@@ -1,75 +1,66 @@
 package org.pgregent.launcher.log;
 
+import ch.qos.logback.core.AsyncAppenderBase;
+import ch.qos.logback.core.ContextBase;
+import ch.qos.logback.core.UnsynchronizedAppenderBase;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.IntConsumer;
-import org.jspecify.annotations.Nullable;
-import org.pgregent.launcher.rest.Backlog;
+import org.pgregent.launcher.rest.LogBacklog;
 
 /**
- * Lines on their way out, written by a thread of its own: a full disk, or a reader of standard error that sleeps, must not hold
- * up the thread that renews the lease. Lines that do not fit in are lost, and counted.
+ * Writes log lines on the thread of Logback's asynchronous appender, so that a full disk or a stalled reader of
+ * standard error cannot block the lease renewal. Lines that do not fit into the queue are dropped and counted.
  */
-final class LineQueue {
+final class LineQueue extends UnsynchronizedAppenderBase<byte[]> {
 
-    private final OutputStream out;
-    private final BlockingQueue<byte[]> lines;
+    private final AsyncAppenderBase<byte[]> async = new AsyncAppenderBase<>();
+    /** The number of queued lines. Logback's own count would miss the batch that its thread is writing. */
+    private final AtomicInteger waiting = new AtomicInteger();
+
     private final AtomicInteger lost = new AtomicInteger();
+    private final OutputStream out;
     private final IntConsumer onLoss;
     private final Consumer<IOException> onFailure;
-    private final Thread writer;
-    private volatile boolean closing;
     private boolean failing;
 
     /**
-     * @param onLoss called with the number of lost lines once there is room again
-     * @param onFailure called when writing begins to fail, not again until it has worked in between
+     * @param onLoss called with the number of dropped lines once the queue has room again
+     * @param onFailure called on the first write error, and again only after a write has succeeded
      */
-    LineQueue(OutputStream out, int most, IntConsumer onLoss, Consumer<IOException> onFailure) {
+    LineQueue(OutputStream out, int capacity, IntConsumer onLoss, Consumer<IOException> onFailure) {
         this.out = out;
-        this.lines = new ArrayBlockingQueue<>(most);
         this.onLoss = onLoss;
         this.onFailure = onFailure;
-        this.writer = new Thread(this::run, "log");
-        writer.setDaemon(true);
-        writer.start();
+        start();
+        async.setContext(new ContextBase());
+        async.setName("log");
+        async.setQueueSize(capacity);
+        async.setNeverBlock(true);
+        async.addAppender(this);
+        async.start();
     }
 
-    /** Never blocks. */
+    /** Queues the line, or drops it if the queue is full. Never blocks. Callers must not call it concurrently. */
     void add(byte[] line) {
-        if (!lines.offer(line)) {
+        if (waiting.get() < async.getQueueSize()) {
+            waiting.incrementAndGet();
+            async.doAppend(line);
+        } else {
             lost.incrementAndGet();
         }
     }
 
-    Backlog backlog() {
-        return new Backlog(lines.size(), lost.get());
+    LogBacklog backlog() {
+        return new LogBacklog(waiting.get(), lost.get());
     }
 
-    private void run() {
-        for (byte[] line = next(); line != null; line = next()) {
-            write(line);
-            int missing = lines.remainingCapacity() > 0 ? lost.getAndSet(0) : 0;
-            if (missing > 0) {
-                onLoss.accept(missing);
-            }
-        }
-    }
-
-    private byte @Nullable [] next() {
-        try {
-            return closing ? lines.poll() : lines.take();
-        } catch (InterruptedException closed) {
-            return lines.poll();
-        }
-    }
-
-    private void write(byte[] line) {
+    @Override
+    protected void append(byte[] line) {
+        waiting.decrementAndGet();
         try {
             out.write(line);
             out.flush();
@@ -80,18 +71,17 @@ final class LineQueue {
             }
             failing = true;
         }
+        if (waiting.get() < async.getQueueSize() && lost.get() > 0) {
+            onLoss.accept(lost.getAndSet(0));
+        }
     }
 
-    /** Writes what is left, within a time. False if that was not possible; then the output stays open. */
+    /** Writes the queued lines and closes the output. On timeout, returns false and leaves the output open. */
     boolean close(long time, TimeUnit unit) throws IOException {
-        closing = true;
-        writer.interrupt();
-        try {
-            writer.join(unit.toMillis(time));
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-        if (writer.isAlive()) {
+        async.setMaxFlushTime((int) unit.toMillis(time));
+        async.stop();
+        // Logback stops this LineQueue once all lines are written. If it is still running, the wait timed out.
+        if (isStarted()) {
             return false;
         }
         out.close();

@@ -11,29 +11,26 @@ import java.util.EnumSet;
 import java.util.OptionalInt;
 import java.util.Set;
 
-/**
- * A log file that makes room when it is full: it becomes {@code FILE.1}, that one {@code FILE.2}, and so on. With none to keep it
- * only grows. Used by one thread.
- */
+/** A log file that is rotated by size. It keeps {@code kept} old files; 0 disables rotation. Not thread-safe. */
 final class LogFile extends OutputStream {
 
     private final Path file;
     private final OptionalInt mode;
     private final int kept;
-    private final long most;
+    private final long maxBytes;
     private OutputStream out;
     private long size;
 
-    /** @param mode such as 0640; empty for what the umask leaves */
-    LogFile(Path file, OptionalInt mode, int kept, long most) throws IOException {
+    /** Opens the log file. {@code mode} is its permissions, such as 0640, or empty to use the umask. */
+    LogFile(Path file, OptionalInt mode, int kept, long maxBytes) throws IOException {
         this.file = file;
         this.mode = mode;
         this.kept = kept;
-        this.most = most;
+        this.maxBytes = maxBytes;
         this.out = open();
     }
 
-    /** Not by a channel: that would close when the thread that writes is interrupted. */
+    /** Uses a FileOutputStream, because a FileChannel would be closed when the writer thread is interrupted. */
     private OutputStream open() throws IOException {
         OutputStream opened = new FileOutputStream(file.toFile(), true);
         try {
@@ -64,10 +61,10 @@ final class LogFile extends OutputStream {
         write(new byte[] {(byte) b}, 0, 1);
     }
 
-    /** A line is never cut in two. */
+    /** Rotates the file before writing, so that a line is never split across two files. */
     @Override
     public void write(byte[] bytes, int offset, int length) throws IOException {
-        if (kept > 0 && size > 0 && size + length > most) {
+        if (kept > 0 && size > 0 && size + length > maxBytes) {
             roll();
         }
         out.write(bytes, offset, length);
@@ -84,7 +81,7 @@ final class LogFile extends OutputStream {
                 }
             }
         } finally {
-            // Also when it could not be put aside: then it grows.
+            // Reopen the file even if renaming failed; it then keeps growing.
             out = open();
         }
     }

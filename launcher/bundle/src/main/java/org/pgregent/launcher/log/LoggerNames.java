@@ -3,43 +3,42 @@ package org.pgregent.launcher.log;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** The loggers that a name in {@code log.loggers} stands for: files written for Patroni name its modules and libraries. */
+/** Maps the Python logger names that Patroni configurations use in {@code log.loggers} to pgregent's loggers. */
 final class LoggerNames {
 
     private static final String OURS = "org.pgregent";
 
-    /** The longest that fits counts. */
-    private static final Map<String, String> MEANT = new LinkedHashMap<>();
+    private static final Map<String, String> JAVA_LOGGERS = new LinkedHashMap<>();
 
     static {
-        MEANT.put("patroni", OURS);
-        MEANT.put("patroni.ha", OURS + ".core");
-        MEANT.put("patroni.quorum", OURS + ".core");
-        MEANT.put("patroni.api", OURS + ".launcher.rest");
-        MEANT.put("patroni.config", OURS + ".launcher.config");
-        MEANT.put("patroni.postgresql", OURS + ".pg");
-        MEANT.put("patroni.postmaster", OURS + ".pg");
-        MEANT.put("patroni.watchdog", OURS + ".pg.GuardProcess");
-        MEANT.put("patroni.request", OURS + ".launcher.rest.HttpPeers");
-        MEANT.put("patroni.dcs", OURS + ".dcs");
-        MEANT.put("patroni.dcs.consul", OURS + ".dcs.consul");
-        MEANT.put("patroni.dcs.etcd", OURS + ".dcs.etcd");
-        MEANT.put("patroni.dcs.etcd3", OURS + ".dcs.etcd");
-        MEANT.put("patroni.dcs.zookeeper", OURS + ".dcs.zookeeper");
-        // Python's clients: what ours of the same kind have to say is said by the part that uses them.
-        MEANT.put("urllib3", OURS + ".launcher.rest.HttpPeers");
-        MEANT.put("etcd", OURS + ".dcs.etcd");
-        MEANT.put("consul", OURS + ".dcs.consul");
-        MEANT.put("kazoo", OURS + ".dcs.zookeeper");
+        JAVA_LOGGERS.put("patroni", OURS);
+        JAVA_LOGGERS.put("patroni.ha", OURS + ".core");
+        JAVA_LOGGERS.put("patroni.quorum", OURS + ".core");
+        JAVA_LOGGERS.put("patroni.api", OURS + ".launcher.rest");
+        JAVA_LOGGERS.put("patroni.config", OURS + ".launcher.config");
+        JAVA_LOGGERS.put("patroni.postgresql", OURS + ".pg");
+        JAVA_LOGGERS.put("patroni.postmaster", OURS + ".pg");
+        JAVA_LOGGERS.put("patroni.watchdog", OURS + ".pg.GuardProcess");
+        JAVA_LOGGERS.put("patroni.request", OURS + ".launcher.rest.client.HttpPeers");
+        JAVA_LOGGERS.put("patroni.dcs", OURS + ".dcs");
+        JAVA_LOGGERS.put("patroni.dcs.consul", OURS + ".dcs.consul");
+        JAVA_LOGGERS.put("patroni.dcs.etcd", OURS + ".dcs.etcd");
+        JAVA_LOGGERS.put("patroni.dcs.etcd3", OURS + ".dcs.etcd");
+        JAVA_LOGGERS.put("patroni.dcs.zookeeper", OURS + ".dcs.zookeeper");
+        // Python client libraries map to the pgregent code that uses the equivalent Java client.
+        JAVA_LOGGERS.put("urllib3", OURS + ".launcher.rest.client.HttpPeers");
+        JAVA_LOGGERS.put("etcd", OURS + ".dcs.etcd");
+        JAVA_LOGGERS.put("consul", OURS + ".dcs.consul");
+        JAVA_LOGGERS.put("kazoo", OURS + ".dcs.zookeeper");
     }
 
     private LoggerNames() {}
 
-    /** The name here; one that is not Python's is returned as it is. */
-    static String here(String name) {
+    /** Returns the Java logger name for a Python logger name. Other names are returned unchanged. */
+    static String toJavaName(String name) {
         for (String part = name; !part.isEmpty(); part = part.substring(0, Math.max(0, part.lastIndexOf('.')))) {
-            if (MEANT.containsKey(part)) {
-                return MEANT.get(part);
+            if (JAVA_LOGGERS.containsKey(part)) {
+                return JAVA_LOGGERS.get(part);
             }
         }
         return name;

@@ -12,14 +12,11 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.rest.Backlog;
+import org.pgregent.launcher.rest.LogBacklog;
 import org.slf4j.LoggerFactory;
 import org.slf4j.bridge.SLF4JBridgeHandler;
 
-/**
- * Where the program's log goes. Only the program does this: an embedding program has a log of its own, which an agent never
- * touches.
- */
+/** Configures logging for the standalone program. An embedded agent never changes its application's logging. */
 public final class ProgramLog {
 
     private static final org.slf4j.Logger LOG = LoggerFactory.getLogger(ProgramLog.class);
@@ -28,8 +25,8 @@ public final class ProgramLog {
     private static final String FILE = "patroni.log";
 
     /**
-     * The clients of the stores report each lost connection on their own, again and again, with stack traces, and some of them
-     * with the request they had in hand, credentials included. What matters of it is said once by org.pgregent.dcs.
+     * Default log levels of libraries. The DCS clients log every lost connection repeatedly with a stack trace, and
+     * some include the request with its credentials. org.pgregent.dcs logs the relevant information once instead.
      */
     private static final Map<String, Level> LIBRARIES = Map.ofEntries(
             Map.entry("io.etcd.jetcd", Level.OFF),
@@ -44,32 +41,30 @@ public final class ProgramLog {
             Map.entry("org.apache.zookeeper.server.quorum", Level.OFF),
             Map.entry("org.eclipse.jetty", Level.WARN));
 
-    private static final ProgramLog THE_ONE = new ProgramLog();
+    private static final ProgramLog INSTANCE = new ProgramLog();
 
     private Optional<LineAppender> appender = Optional.empty();
-    private LogConfig present = LogConfig.USUAL;
+    private LogConfig present = LogConfig.DEFAULTS;
     private boolean allWritten = true;
 
     private ProgramLog() {}
 
-    /** There is one in a process. It begins with standard error and the usual format; the JDK's own logging goes the same way. */
+    /** Starts logging to standard error in the default format, and routes java.util.logging to this log. */
     public static ProgramLog start() {
         SLF4JBridgeHandler.removeHandlersForRootLogger();
         SLF4JBridgeHandler.install();
-        THE_ONE.backToUsual();
-        return THE_ONE;
+        INSTANCE.resetToDefault();
+        return INSTANCE;
     }
 
-    /** Once it has begun. */
-    public static ProgramLog theOne() {
-        return THE_ONE;
+    /** Returns the process-wide instance. {@link #start} must have been called. */
+    public static ProgramLog instance() {
+        return INSTANCE;
     }
 
     /**
-     * From now on the log is like this; what was logged before is written first. The file is opened anew, so that one that was
-     * moved away is let go.
-     *
-     * @throws IOException if the file cannot be written; then all stays as it was
+     * Writes the queued lines and applies the configuration. Always reopens the log file, to release a rotated file. If
+     * the file cannot be opened, the previous configuration stays in effect.
      */
     public synchronized void apply(LogConfig config) throws IOException {
         direct(
@@ -80,23 +75,23 @@ public final class ProgramLog {
                         : new StandardError());
     }
 
-    /** Lets go of a file that was moved away. */
     public synchronized void reopen() {
         try {
             apply(present);
         } catch (IOException e) {
-            LoggerFactory.getLogger(ProgramLog.class).error("keeping the former log destination: {}", e.getMessage());
+            LoggerFactory.getLogger(ProgramLog.class)
+                    .error("Could not reopen the log file; keeping the previous log destination: {}", e.getMessage());
         }
     }
 
-    /** Writes what is left, and goes on as at the start. False if ever lines could not be written in time; those are lost. */
+    /** Writes the queued lines and reverts to standard error. Returns false if this or an earlier flush timed out. */
     public synchronized boolean flush() {
-        backToUsual();
+        resetToDefault();
         return allWritten;
     }
 
-    private synchronized void backToUsual() {
-        direct(LogConfig.USUAL, new StandardError());
+    private synchronized void resetToDefault() {
+        direct(LogConfig.DEFAULTS, new StandardError());
     }
 
     private void direct(LogConfig config, OutputStream out) {
@@ -106,13 +101,13 @@ public final class ProgramLog {
             allWritten &= appender.get().redirect(config, out);
         } else {
             Logger root = context.getLogger(org.slf4j.Logger.ROOT_LOGGER_NAME);
-            // What logback made of finding no configuration.
+            // Remove the console appender that Logback installs when it finds no configuration.
             root.detachAndStopAllAppenders();
             LineAppender made = new LineAppender(config, out);
             made.setContext(context);
             made.start();
             root.addAppender(made);
-            Backlog.isToldBy(made::backlog);
+            LogBacklog.setSource(made::backlog);
             appender = Optional.of(made);
         }
         levels(context, config);
@@ -129,7 +124,7 @@ public final class ProgramLog {
         LIBRARIES.forEach((name, level) -> context.getLogger(name).setLevel(level));
         List<String> refused = new ArrayList<>();
         config.levels().forEach((name, level) -> {
-            String here = LoggerNames.here(name);
+            String here = LoggerNames.toJavaName(name);
             if (isSilenced(here)) {
                 refused.add(name);
             } else {
@@ -138,7 +133,7 @@ public final class ProgramLog {
         });
         if (!refused.isEmpty()) {
             LOG.warn(
-                    "log.loggers: {} stay silent, for they may log credentials; see org.pgregent.dcs instead",
+                    "Ignoring {} in log.loggers because these libraries may log credentials; set a level for org.pgregent.dcs instead",
                     String.join(", ", refused));
         }
     }
@@ -158,8 +153,8 @@ public final class ProgramLog {
     }
 
     /**
-     * Others write there too, so it is never closed. Nor flushed at the end, which is done after each line: where a former line
-     * still waits for a reader, the program would never end.
+     * Wraps standard error, which is shared and therefore never closed. close() does not flush either: each line is
+     * already flushed, and a flush behind a blocked write would keep the process from exiting.
      */
     private static final class StandardError extends FilterOutputStream {
         StandardError() {

@@ -13,12 +13,12 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 
-/** Writes moments by a format of C's strftime, in the time zone of this machine and in English. */
+/** Formats timestamps with a C strftime pattern, in the local time zone and in English. */
 final class Strftime {
 
-    private static final DateTimeFormatter USUAL = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss,SSS", Locale.ROOT);
+    private static final DateTimeFormatter DEFAULT =
+            DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss,SSS", Locale.ROOT);
 
-    /** In the letters of {@link DateTimeFormatter}. */
     private static final Map<Character, String> PATTERNS = Map.ofEntries(
             Map.entry('Y', "yyyy"),
             Map.entry('y', "yy"),
@@ -49,9 +49,9 @@ final class Strftime {
 
     private Strftime() {}
 
-    /** Empty for Python's usual one, with milliseconds after a comma. */
+    /** Returns a formatter for the pattern or, without one, for Python's default (2024-01-31 12:00:00,123). */
     static Function<Instant, String> of(Optional<String> format) {
-        DateTimeFormatter formatter = format.map(Strftime::formatter).orElse(USUAL);
+        DateTimeFormatter formatter = format.map(Strftime::formatter).orElse(DEFAULT);
         return moment -> formatter.format(ZonedDateTime.ofInstant(moment, ZoneId.systemDefault()));
     }
 
@@ -82,7 +82,7 @@ final class Strftime {
             case 'u' -> built.appendValue(ChronoField.DAY_OF_WEEK);
             case 'G' -> built.appendValue(IsoFields.WEEK_BASED_YEAR, 4);
             case 'V' -> built.appendValue(WeekFields.ISO.weekOfWeekBasedYear(), 2);
-            // As C's library does with what it does not know.
+            // Like the C library, print an unknown conversion literally.
             default -> built.appendLiteral("%" + letter);
         }
     }

@@ -1,3 +1,3 @@
-/** The program's own log: Patroni's formats, levels and files. An embedded agent uses none of it. */
+/** Logging with Patroni's formats, levels and files. Internal API. */
 @org.jspecify.annotations.NullMarked
 package org.pgregent.launcher.log;

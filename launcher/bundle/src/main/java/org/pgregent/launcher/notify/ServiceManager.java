@@ -11,21 +11,17 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * The service manager that started this process and wants to know how far it is; none if {@code NOTIFY_SOCKET} is not set.
- *
- * @see <a href="https://www.freedesktop.org/software/systemd/man/latest/sd_notify.html">sd_notify</a>
- */
+/** Reports this process's state to systemd with sd_notify. Does nothing if {@code NOTIFY_SOCKET} is not set. */
 public final class ServiceManager implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServiceManager.class);
     private static final String VARIABLE = "NOTIFY_SOCKET";
-    private static final int PATIENCE_SECONDS = 2;
+    private static final int TIMEOUT_SECONDS = 2;
 
     private final Optional<String> address;
 
-    /** One thread, so that the messages keep their order; and none of the agent's, for it may take a moment to load the library. */
-    private final ExecutorService teller = Executors.newSingleThreadExecutor(task -> {
+    /** The thread that sends sd_notify messages, so that the slow loading of JNA does not delay the agent. */
+    private final ExecutorService sender = Executors.newSingleThreadExecutor(task -> {
         Thread thread = new Thread(task, "service-manager");
         thread.setDaemon(true);
         return thread;
@@ -33,8 +29,8 @@ public final class ServiceManager implements AutoCloseable {
 
     private boolean stopping;
 
-    /** Of its thread alone. */
-    private boolean complained;
+    /** Accessed only by the sending thread. */
+    private boolean fallbackLogged;
 
     private ServiceManager(Optional<String> address) {
         this.address = address;
@@ -44,54 +40,54 @@ public final class ServiceManager implements AutoCloseable {
         return new ServiceManager(Optional.ofNullable(environment.get(VARIABLE)).filter(text -> !text.isBlank()));
     }
 
-    /** It does its work, or does so again. */
+    /** Reports that startup or a reload has finished. */
     public synchronized void ready() {
         if (!stopping) {
-            tell("READY=1");
+            sendAsync("READY=1");
         }
     }
 
-    /** It reads its configuration; {@link #ready} follows. */
+    /** Reports that a reload has started. The caller must call {@link #ready} afterwards. */
     public synchronized void reloading() {
         if (!stopping) {
-            // The JVM's nanoTime is CLOCK_MONOTONIC, which is what is wanted here.
-            tell("RELOADING=1\nMONOTONIC_USEC=" + System.nanoTime() / 1000);
+            // The JVM's nanoTime is CLOCK_MONOTONIC, which sd_notify requires for MONOTONIC_USEC.
+            sendAsync("RELOADING=1\nMONOTONIC_USEC=" + System.nanoTime() / 1000);
         }
     }
 
     public synchronized void stopping() {
         if (!stopping) {
             stopping = true;
-            tell("STOPPING=1");
+            sendAsync("STOPPING=1");
         }
     }
 
-    private void tell(String message) {
-        address.ifPresent(socket -> teller.execute(() -> {
+    private void sendAsync(String message) {
+        address.ifPresent(socket -> sender.execute(() -> {
             try {
                 send(socket, message);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } catch (IOException e) {
                 LOG.warn(
-                        "the service manager could not be told {}: {}",
+                        "Could not send {} to the service manager: {}",
                         message.lines().findFirst().orElse(""),
                         e.toString());
             }
         }));
     }
 
-    /** What Java needs for it has to be unpacked to where programs may run from, and not every machine has such a place. */
+    /** Sends the message through JNA, or with the systemd-notify program if JNA's native library fails to load. */
     private void send(String socket, String message) throws IOException, InterruptedException {
         try {
             UnixDatagram.send(socket, message);
         } catch (LinkageError e) {
-            if (!complained) {
+            if (!fallbackLogged) {
                 LOG.warn(
-                        "notifying systemd by systemd-notify, which works only if the unit has NotifyAccess=all;"
-                                + " -Djna.tmpdir=FOLDER names a folder for the native library that notifies it directly: {}",
+                        "Could not load JNA's native library; using systemd-notify, which needs NotifyAccess=all in the unit."
+                                + " To avoid this, set -Djna.tmpdir to a writable directory without noexec: {}",
                         e.toString());
-                complained = true;
+                fallbackLogged = true;
             }
             List<String> command = new ArrayList<>(List.of("systemd-notify"));
             command.addAll(message.lines().toList());
@@ -99,18 +95,17 @@ public final class ServiceManager implements AutoCloseable {
                     .redirectErrorStream(true)
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                     .start()
-                    // In their order.
-                    .waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS);
+                    // Wait for the command, so that the messages stay in order.
+                    .waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS);
         }
     }
 
-    /** Sends what is left. */
     @Override
     public void close() {
-        teller.shutdown();
+        sender.shutdown();
         try {
-            if (!teller.awaitTermination(PATIENCE_SECONDS, TimeUnit.SECONDS)) {
-                LOG.warn("the service manager does not listen at {}", address.orElse(""));
+            if (!sender.awaitTermination(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
+                LOG.warn("Timed out notifying the service manager at {}; exiting anyway", address.orElse(""));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

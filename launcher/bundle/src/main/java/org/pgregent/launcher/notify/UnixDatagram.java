@@ -9,8 +9,8 @@ import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Datagrams over Unix sockets, which Java itself does not have. Sent by this very process: systemd believes the main process of
- * a service, and a helper program only where the unit allows it. Loaded with its library when there is something to send.
+ * Sends Unix domain datagrams for sd_notify through JNA, because the JDK does not support them. The systemd-notify
+ * program is no substitute, as it works only if the unit allows it. The native library is loaded on first use.
  */
 final class UnixDatagram {
 
@@ -32,11 +32,11 @@ final class UnixDatagram {
 
     private static native int close(int socket) throws LastErrorException;
 
-    /** @param address a path, or after an {@code @} a name in the abstract name space */
+    /** Sends the message to a socket path, or to an abstract socket if the address begins with {@code @}. */
     static void send(String address, String message) throws IOException {
         byte[] path = address.getBytes(StandardCharsets.UTF_8);
         if (path.length > LONGEST_PATH || !(address.startsWith("/") || address.startsWith("@"))) {
-            throw new IOException("'" + address + "' is no address of a Unix socket");
+            throw new IOException("'" + address + "' is not a valid Unix socket address");
         }
         if (path[0] == '@') {
             path[0] = 0;

@@ -1,3 +1,3 @@
-/** Tells systemd, or another program with its protocol, how far this process is. */
+/** Reports the process state to systemd with sd_notify. Internal API. */
 @org.jspecify.annotations.NullMarked
 package org.pgregent.launcher.notify;

@@ -10,7 +10,7 @@ import org.pgregent.launcher.demo.DemoNode.QuorumPorts;
 class DemoTableTest {
 
     @Test
-    void cutsWhatDoesNotFit() {
+    void truncatesLongLines() {
         List<String> lines = DemoTable.render(
                 List.of(
                         new DemoTable.Row("n1", "leader", "running", "2", "", "because of a very long sentence"),
@@ -27,7 +27,8 @@ class DemoTableTest {
     void everyMemberOfALocalClusterKnowsAllServers() {
         DemoNode one = new DemoNode(1, "n1", Path.of("/x/n1"), DemoNode.Host.LOOPBACK, 1, 2, new QuorumPorts(3, 4, 5));
         DemoNode two = new DemoNode(2, "n2", Path.of("/x/n2"), DemoNode.Host.LOOPBACK, 6, 7, new QuorumPorts(8, 9, 10));
-        LocalConfig.Shape shape = new LocalConfig.Shape("demo", new LocalConfig.Timers(5, 1, 1, 5), "0123456789abcdef");
+        LocalConfig.SharedSettings shape =
+                new LocalConfig.SharedSettings("demo", new LocalConfig.Timers(5, 1, 1, 5), "0123456789abcdef");
 
         assertThat(LocalConfig.of(two, List.of(one, two), shape).toString())
                 .contains("servers={1=127.0.0.1:3:4:5, 2=127.0.0.1:8:9:10}")

@@ -9,7 +9,10 @@ import org.junit.jupiter.api.io.TempDir;
 
 class LocalProcessesTest {
 
-    /** In a container even root may not be allowed to read the working directory of another account's process. */
+    /**
+     * A postmaster must also be recognized by the {@code -D} option on its command line. Its working directory is not
+     * enough: in a container, even root may be unable to read that for another user's process.
+     */
     @Test
     void aPostmasterIsFoundByItsCommandLineToo(@TempDir Path dataDir) throws Exception {
         Process server = new ProcessBuilder("bash", "-c", "read", "postgres", "-D", dataDir.toString()).start();

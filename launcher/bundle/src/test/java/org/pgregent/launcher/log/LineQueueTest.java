@@ -12,9 +12,9 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.pgregent.launcher.rest.Backlog;
+import org.pgregent.launcher.rest.LogBacklog;
 
-/** A thread that logs never waits for the log file. */
+/** Tests the asynchronous log queue, which keeps logging threads from blocking on the log file. */
 @Timeout(60)
 class LineQueueTest {
 
@@ -22,17 +22,17 @@ class LineQueueTest {
     private final List<String> failures = Collections.synchronizedList(new ArrayList<>());
 
     /** A stream that blocks until the test releases it. */
-    private static final class Held extends ByteArrayOutputStream {
-        private final CountDownLatch held = new CountDownLatch(1);
-        private final CountDownLatch asked = new CountDownLatch(1);
+    private static final class BlockingStream extends ByteArrayOutputStream {
+        private final CountDownLatch released = new CountDownLatch(1);
+        private final CountDownLatch writeStarted = new CountDownLatch(1);
 
         @Override
         public void write(byte[] bytes) throws IOException {
-            asked.countDown();
+            writeStarted.countDown();
             boolean interrupted = false;
             while (true) {
                 try {
-                    held.await();
+                    released.await();
                     break;
                 } catch (InterruptedException e) {
                     interrupted = true;
@@ -50,33 +50,33 @@ class LineQueueTest {
     }
 
     @Test
-    void whatDoesNotFitInIsLostAndCounted() throws Exception {
-        Held out = new Held();
+    void dropsAndCountsLinesWhenFull() throws Exception {
+        BlockingStream out = new BlockingStream();
         LineQueue queue = new LineQueue(out, 2, lost::add, failure -> failures.add(failure.getMessage()));
         queue.add(line("a"));
-        assertThat(out.asked.await(30, TimeUnit.SECONDS)).isTrue();
+        assertThat(out.writeStarted.await(30, TimeUnit.SECONDS)).isTrue();
         for (String text : List.of("b", "c", "d", "e", "f")) {
             queue.add(line(text));
         }
-        assertThat(queue.backlog()).isEqualTo(new Backlog(2, 3));
-        out.held.countDown();
+        assertThat(queue.backlog()).isEqualTo(new LogBacklog(2, 3));
+        out.released.countDown();
         assertThat(queue.close(30, TimeUnit.SECONDS)).isTrue();
-        assertThat(queue.backlog()).isEqualTo(new Backlog(0, 0));
+        assertThat(queue.backlog()).isEqualTo(new LogBacklog(0, 0));
         assertThat(out.toString(StandardCharsets.UTF_8)).isEqualTo("abc");
         assertThat(lost).containsExactly(3);
     }
 
     @Test
-    void anOutputThatTakesNothingIsNotWaitedForForever() throws Exception {
-        Held out = new Held();
+    void closeTimesOutIfTheOutputBlocks() throws Exception {
+        BlockingStream out = new BlockingStream();
         LineQueue queue = new LineQueue(out, 2, lost::add, failure -> failures.add(failure.getMessage()));
         queue.add(line("a"));
         assertThat(queue.close(100, TimeUnit.MILLISECONDS)).isFalse();
-        out.held.countDown();
+        out.released.countDown();
     }
 
     @Test
-    void aFailureIsToldOnce() throws Exception {
+    void consecutiveFailuresAreReportedOnce() throws Exception {
         ByteArrayOutputStream out = new ByteArrayOutputStream() {
             @Override
             public void write(byte[] bytes) throws IOException {

@@ -17,32 +17,32 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.Document;
 import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.config.Section;
-import org.pgregent.launcher.config.Variables;
-import org.pgregent.launcher.config.YamlDocument;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Section;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
+import org.pgregent.launcher.config.source.YamlDocument;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.MarkerFactory;
 import org.slf4j.bridge.SLF4JBridgeHandler;
 
-/** Applies the section {@code log} of a configuration and reads the log file. */
+/** Tests the {@code log} section of the configuration by applying it and reading the resulting log file. */
 class ProgramLogTest {
 
     private static final Logger OURS = LoggerFactory.getLogger("org.pgregent.core.agent.Agent");
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     @BeforeAll
-    static void asTheProgramBegins() {
+    static void startLogging() {
         ProgramLog.start();
     }
 
     @AfterAll
-    static void leaveTheJdkAlone() {
+    static void uninstallJulBridge() {
         SLF4JBridgeHandler.uninstall();
     }
 
@@ -56,17 +56,17 @@ class ProgramLogTest {
         return config;
     }
 
-    /** Returns the content of the log file after {@code work}. */
+    /** Applies the given log settings, runs {@code work}, and returns the lines of the log file. */
     private List<String> logged(String yaml, Runnable work) throws Exception {
-        ProgramLog log = ProgramLog.theOne();
-        log.apply(config("{dir: '" + folder + "', " + yaml + "}"));
+        ProgramLog log = ProgramLog.instance();
+        log.apply(config("{dir: '" + directory + "', " + yaml + "}"));
         work.run();
         assertThat(log.flush()).isTrue();
         return Files.readAllLines(file());
     }
 
     private Path file() {
-        return folder.resolve("patroni.log");
+        return directory.resolve("patroni.log");
     }
 
     @Test
@@ -88,7 +88,7 @@ class ProgramLogTest {
         '%(name)s %(module)s %(filename)s %(funcName)s' | 'org.pgregent.core.agent.Agent ProgramLogTest ProgramLogTest.java say'
         '%(threadName)s %(processName)s'              | 'main MainProcess'
         """)
-    void aFormatOfPythonsIsFollowed(String format, String line) throws Exception {
+    void supportsPythonFormatStrings(String format, String line) throws Exception {
         assertThat(logged("format: '" + format.replace("'", "''") + "'", ProgramLogTest::say))
                 .containsExactly(line);
     }
@@ -119,14 +119,14 @@ class ProgramLogTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"'%(mesage)s'", "'%(message)x'", "'%message'", "[message]"})
-    void whatIsNoFormatIsRefused(String format) {
+    void rejectsAnInvalidFormat(String format) {
         assertThatThrownBy(() -> config("{format: " + format + "}"))
                 .isInstanceOf(ConfigException.class)
                 .hasMessageContaining("log.format");
     }
 
     @Test
-    void jsonHasTheFieldsAskedForUnderTheNamesGivenAndTheConstantOnes() throws Exception {
+    void jsonHasTheConfiguredRenamedAndStaticFields() throws Exception {
         String yaml = "type: json, format: [message, name, {levelname: severity}], static_fields: {app: pg, n: 1}";
         assertThat(logged(yaml, () -> OURS.info("say \"x\"")))
                 .containsExactly("{\"message\": \"say \\\"x\\\"\", \"name\": \"org.pgregent.core.agent.Agent\","
@@ -139,7 +139,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void aStackTraceIsThereOnlyWhereItIsWanted() throws Exception {
+    void tracebackLevelControlsStackTraces() throws Exception {
         Runnable failure = () -> OURS.error("it failed", new IOException("no room"));
         assertThat(logged("format: '%(message)s'", failure))
                 .startsWith("it failed", "java.io.IOException: no room")
@@ -153,7 +153,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void aFullFileMakesRoomAndSoManyAreKept() throws Exception {
+    void rotatesFullFilesAndKeepsFileNumOfThem() throws Exception {
         List<String> last = logged(
                 "format: '%(message)s', file_size: 10, file_num: 2, mode: 0640",
                 () -> {
@@ -162,8 +162,8 @@ class ProgramLogTest {
                     }
                 });
         assertThat(last).containsExactly("line8");
-        assertThat(Files.readAllLines(folder.resolve("patroni.log.2"))).containsExactly("line6");
-        try (var files = Files.list(folder)) {
+        assertThat(Files.readAllLines(directory.resolve("patroni.log.2"))).containsExactly("line6");
+        try (var files = Files.list(directory)) {
             assertThat(files.map(file -> file.getFileName().toString()))
                     .containsExactlyInAnyOrder("patroni.log", "patroni.log.1", "patroni.log.2");
         }
@@ -172,20 +172,20 @@ class ProgramLogTest {
     }
 
     @Test
-    void aFileThatWasMovedAwayIsLetGo() throws Exception {
-        ProgramLog log = ProgramLog.theOne();
-        log.apply(config("{dir: '" + folder + "', format: '%(message)s'}"));
+    void reopensTheFileAfterItWasMoved() throws Exception {
+        ProgramLog log = ProgramLog.instance();
+        log.apply(config("{dir: '" + directory + "', format: '%(message)s'}"));
         OURS.info("before");
-        Files.move(file(), folder.resolve("old"));
+        Files.move(file(), directory.resolve("old"));
         log.reopen();
         OURS.info("after");
         log.flush();
-        assertThat(Files.readAllLines(folder.resolve("old"))).containsExactly("before");
+        assertThat(Files.readAllLines(directory.resolve("old"))).containsExactly("before");
         assertThat(Files.readAllLines(file())).containsExactly("after");
     }
 
     @Test
-    void loggersMeanWhatTheyMeantInPatronisFile() throws Exception {
+    void mapsPatronisLoggerNames() throws Exception {
         String yaml =
                 "format: '%(message)s', level: ERROR, loggers: {patroni.ha: INFO, patroni.dcs.etcd3: DEBUG, io.grpc:"
                         + " DEBUG}";
@@ -199,7 +199,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void heartbeatsThatRepeatThemselvesAreLeftOut() throws Exception {
+    void deduplicatesHeartbeatLines() throws Exception {
         Runnable heartbeats = () -> {
             for (String sentence : List.of("one", "one", "two", "one")) {
                 OURS.atInfo().addMarker(MarkerFactory.getMarker("heartbeat")).log("owner {}", "n1");
@@ -214,8 +214,8 @@ class ProgramLogTest {
     }
 
     @Test
-    void theVariablesSayTheSame() throws Exception {
-        Document document = Variables.over(
+    void readsLogSettingsFromEnvironmentVariables() throws Exception {
+        Document document = EnvironmentVariables.applyTo(
                 Document.EMPTY,
                 Map.of(
                         "PATRONI_LOG_MODE", "0600",
@@ -232,8 +232,8 @@ class ProgramLogTest {
     }
 
     @Test
-    void aFolderThatIsNotThereIsNamed() {
+    void rejectsAMissingLogDirectory() {
         assertThatThrownBy(() -> config("{dir: /nowhere/at/all}"))
-                .hasMessageContaining("log.dir '/nowhere/at/all' is no folder this user may write to");
+                .hasMessageContaining("log.dir '/nowhere/at/all' is not a writable directory");
     }
 }

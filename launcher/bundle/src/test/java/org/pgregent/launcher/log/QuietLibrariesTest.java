@@ -13,16 +13,16 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.slf4j.LoggerFactory;
 import org.slf4j.bridge.SLF4JBridgeHandler;
 
-/** Messages of the stores' clients must not reach the log, whichever logging library they use. */
+/** Checks that messages from DCS client libraries do not reach the log, whichever logging framework they use. */
 class QuietLibrariesTest {
 
     @BeforeAll
-    static void asTheProgramBegins() {
+    static void startLogging() {
         ProgramLog.start();
     }
 
     @AfterAll
-    static void asBefore() {
+    static void resetLogging() {
         SLF4JBridgeHandler.uninstall();
         LogManager.getLogManager().reset();
     }
@@ -38,7 +38,7 @@ class QuietLibrariesTest {
                 "org.apache.http.impl.execchain.RetryExec",
                 "org.apache.zookeeper.server.quorum.QuorumCnxManager"
             })
-    void aClientOfAStoreSaysNothing(String logger) {
+    void dcsClientLoggersAreSilenced(String logger) {
         assertThat(LoggerFactory.getLogger(logger).isErrorEnabled()).isFalse();
     }
 
@@ -49,7 +49,7 @@ class QuietLibrariesTest {
     }
 
     @Test
-    void theJdksOwnLoggingGoesTheSameWay() {
+    void javaUtilLoggingIsBridgedToSlf4j() {
         Handler[] handlers = Logger.getLogger("").getHandlers();
         assertThat(handlers).hasSize(1);
         assertThat(handlers[0]).isInstanceOf(SLF4JBridgeHandler.class);

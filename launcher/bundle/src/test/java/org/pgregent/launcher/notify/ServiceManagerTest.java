@@ -17,7 +17,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.slf4j.LoggerFactory;
 
-/** Uses a real datagram socket. Java cannot open one, so Python does, and prints each message and the pid of its sender. */
+/**
+ * Tests sd_notify against a real Unix datagram socket. Java cannot open one, so a Python script listens and prints each
+ * message with its sender's pid.
+ */
 @Timeout(120)
 class ServiceManagerTest {
 
@@ -34,9 +37,9 @@ class ServiceManagerTest {
         """;
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
-    private List<String> heard(String address, int messages, Runnable work) throws Exception {
+    private List<String> receive(String address, int messages, Runnable work) throws Exception {
         Process python = new ProcessBuilder("python3", "-c", LISTENER, address, Integer.toString(messages))
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
@@ -57,14 +60,14 @@ class ServiceManagerTest {
     @Test
     void notificationsArriveInOrderFromThisProcess() throws Exception {
         String me = ProcessHandle.current().pid() + " ";
-        for (String address : List.of(folder.resolve("notify").toString(), "@pgregent-" + me.strip())) {
-            List<String> lines = heard(address, 4, () -> {
+        for (String address : List.of(directory.resolve("notify").toString(), "@pgregent-" + me.strip())) {
+            List<String> lines = receive(address, 4, () -> {
                 try (ServiceManager manager = ServiceManager.of(Map.of("NOTIFY_SOCKET", address))) {
                     manager.ready();
                     manager.reloading();
                     manager.ready();
                     manager.stopping();
-                    // The service was already reported as stopping, so this must not be sent.
+                    // After STOPPING=1, this ready() call must not send another READY=1 to systemd.
                     manager.ready();
                 }
             });
@@ -82,14 +85,14 @@ class ServiceManagerTest {
         ListAppender<ILoggingEvent> said = new ListAppender<>();
         said.start();
         logger.addAppender(said);
-        String gone = folder.resolve("gone").toString();
+        String gone = directory.resolve("gone").toString();
         try (ServiceManager manager = ServiceManager.of(Map.of("NOTIFY_SOCKET", gone))) {
             manager.ready();
         } finally {
             logger.detachAppender(said);
         }
         assertThat(said.list).singleElement().satisfies(event -> assertThat(event.getFormattedMessage())
-                .startsWith("the service manager could not be told READY=1")
+                .startsWith("Could not send READY=1 to the service manager")
                 .contains(gone));
     }
 }

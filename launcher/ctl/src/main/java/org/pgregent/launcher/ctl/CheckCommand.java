@@ -2,50 +2,56 @@ package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
 import org.pgregent.launcher.config.ClientConfig;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.config.MoveCheck;
+import org.pgregent.launcher.config.MigrationCheck;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.DcsCluster;
 import picocli.CommandLine.Command;
 
-/** Whether a cluster can move from Patroni to this program. */
 @Command(
         name = "check",
         description = {
-            "Tell whether a cluster can move from Patroni to pgregent. Reads a node's file and the store, and changes nothing.",
-            "Lists each key that stands in the way with its remedy, and then ends with 1."
+            "Check whether a cluster can be migrated from Patroni to pgregent. Nothing is changed.",
+            "Reads a node's configuration file and the DCS. If settings prevent the migration, lists them with their remedies and exits with 1."
         },
-        footer = {"", "  regentctl -c /etc/patroni/config.yml check      on each node, as the agent's user"})
+        footer = {"", "  regentctl -c /etc/patroni/config.yml check      run on each node, as the agent's user"})
 final class CheckCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        ClientConfig config = links().config();
-        if (bypassesTheStore() || config.scope().isEmpty()) {
-            throw new CtlException("check needs a node's own file, with its scope and its store: name it with -c,"
-                    + " and leave out --dcs-url and --api-url");
+        ClientConfig config = connector().config();
+        if (overridesDcs() || config.scope().isEmpty()) {
+            throw new CtlException(
+                    "check needs a node's configuration file with scope and a DCS section: specify it with -c,"
+                            + " and omit --dcs-url and --api-url");
         }
-        MoveCheck check;
+        MigrationCheck check;
         try {
-            check = MoveCheck.of(config);
+            check = MigrationCheck.of(config);
         } catch (ConfigException e) {
             throw new CtlException(e.getMessage());
         }
-        if (check.hasStore()) {
-            readStore(check, config.basePath(config.scope().get()));
+        if (check.hasDcs()) {
+            readDcs(check, config.basePath(config.scope().get()));
         }
-        check.hints().forEach(hint -> terminal().say(hint + " (hint)"));
+        check.hints().forEach(hint -> terminal().println(hint + " (hint)"));
         boolean canMove = check.obstacles().isEmpty();
-        terminal().say(canMove ? "this cluster can move" : "this cluster cannot move yet:");
-        check.obstacles().forEach(obstacle -> terminal().say("  " + obstacle));
+        terminal()
+                .println(
+                        canMove
+                                ? "This cluster can be migrated to pgregent."
+                                : "This cluster cannot be migrated to pgregent yet:");
+        check.obstacles().forEach(obstacle -> terminal().println("  " + obstacle));
         return canMove ? 0 : 1;
     }
 
-    private void readStore(MoveCheck check, String path) {
+    private void readDcs(MigrationCheck check, String path) {
         try {
             cluster(Optional.empty())
                     .config()
                     .ifPresentOrElse(shared -> check.found(shared.document()), () -> check.notFound(path));
         } catch (CtlException e) {
-            check.unreadable(String.valueOf(e.getMessage()).replace(StoreCluster.OR_A_MEMBER, ""));
+            check.unreadable(String.valueOf(e.getMessage()).replace(DcsCluster.API_URL_HINT, ""));
         }
     }
 }

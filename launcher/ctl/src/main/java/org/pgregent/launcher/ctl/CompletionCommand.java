@@ -4,14 +4,13 @@ import picocli.AutoComplete;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** A script for the shell. */
 @Command(
         name = "completion",
-        description = "Print a script with which the shell completes commands and options.",
+        description = "Print a shell completion script for the commands and options.",
         footer = {
             "",
-            "  source <(regentctl completion bash)                                      for this shell",
-            "  regentctl completion bash > /etc/bash_completion.d/regentctl             for all"
+            "  source <(regentctl completion bash)                                      for the current shell",
+            "  regentctl completion bash > /etc/bash_completion.d/regentctl             for all users"
         })
 final class CompletionCommand extends CtlCommand {
 
@@ -26,9 +25,9 @@ final class CompletionCommand extends CtlCommand {
     @Override
     int run() {
         if (shell == Shell.zsh) {
-            terminal().say("autoload -U +X bashcompinit && bashcompinit");
+            terminal().println("autoload -U +X bashcompinit && bashcompinit");
         }
-        terminal().say(AutoComplete.bash("regentctl", CtlMain.commandLine()));
+        terminal().println(AutoComplete.bash("regentctl", CtlMain.commandLine()));
         return 0;
     }
 }

@@ -3,36 +3,39 @@ package org.pgregent.launcher.ctl;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterConnector;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Terminal;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParentCommand;
 
-/** What all commands have. */
+/** The base class of all subcommands, with their common options. */
 @Command(sortOptions = false, usageHelpWidth = 120)
 abstract class CtlCommand implements Callable<Integer> {
 
     static final String CLUSTER =
-            "The cluster's name. Without it, the scope of the configuration or of the member at --api-url.";
+            "The cluster's name. Defaults to the scope in the configuration file, or to the cluster of the member at --api-url.";
 
     @ParentCommand
     private CtlMain ctl;
 
-    @SuppressWarnings("UnusedVariable") // picocli looks at it
+    @SuppressWarnings("UnusedVariable") // read by picocli through reflection
     @Option(
             names = {"-h", "--help"},
             usageHelp = true,
             description = "Show this help.")
     private boolean help;
 
-    @Option(names = "--group", paramLabel = "N", description = "The group, where the cluster is one of Citus.")
+    @Option(names = "--group", paramLabel = "N", description = "The Citus group, for a Citus cluster.")
     private Optional<Integer> group = Optional.empty();
 
-    /** Returns the exit code. */
     @Override
     public final Integer call() throws CtlException {
-        if (group.isPresent() && links().apiUrl().isPresent()) {
-            throw new CtlException("--group and --api-url are mutually exclusive options: a member answers for its own"
-                    + " group only. Leave --group out, or name the store with -c or --dcs-url");
+        if (group.isPresent() && connector().apiUrl().isPresent()) {
+            throw new CtlException("--group and --api-url are mutually exclusive options: a member reports only its own"
+                    + " Citus group. Omit --group, or specify the DCS with -c or --dcs-url");
         }
         return run();
     }
@@ -47,15 +50,15 @@ abstract class CtlCommand implements Callable<Integer> {
         return ctl.environment();
     }
 
-    boolean bypassesTheStore() {
-        return ctl.bypassesTheStore();
+    boolean overridesDcs() {
+        return ctl.overridesDcs();
     }
 
-    Links links() throws CtlException {
-        return ctl.links();
+    ClusterConnector connector() throws CtlException {
+        return ctl.connector();
     }
 
     Cluster cluster(Optional<String> name) throws CtlException {
-        return links().cluster(name, group);
+        return connector().cluster(name, group);
     }
 }

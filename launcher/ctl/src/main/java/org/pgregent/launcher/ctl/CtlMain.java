@@ -9,15 +9,19 @@ import java.util.Optional;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.launcher.config.ClientConfig;
-import org.pgregent.launcher.config.ConfigException;
-import org.pgregent.launcher.rest.Requests;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.ctl.client.ClusterConnector;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.HttpMemberApi;
+import org.pgregent.launcher.ctl.console.Terminal;
+import org.pgregent.launcher.rest.client.RestRequests;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Help.Ansi;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
-/** The command {@code regentctl}. Loads as little as possible, for people wait for it. */
+/** The main class of {@code regentctl}. It loads as few classes as possible, to start quickly. */
 @Command(
         name = "regentctl",
         mixinStandardHelpOptions = true,
@@ -25,29 +29,26 @@ import picocli.CommandLine.ScopeType;
         sortOptions = false,
         usageHelpWidth = 120,
         synopsisSubcommandLabel = "COMMAND",
-        description = {
-            "Looks at clusters of PostgreSQL and tells their agents what to do: pgregent's and Patroni's alike.",
-            ""
-        },
+        description = {"Inspects and manages PostgreSQL clusters that run pgregent or Patroni.", ""},
         footer = {
             "",
-            "Which cluster, and how it is reached",
-            "  regentctl -c node1.yml list             an agent's own configuration will do; so will one with only the store",
-            "  regentctl -d etcd3://10.0.0.7 list main the store as a URL",
+            "Connecting to a cluster:",
+            "  regentctl -c node1.yml list             use an agent's configuration file, or a file with only a DCS section",
+            "  regentctl -d etcd3://10.0.0.7 list main use the URL of the DCS (distributed configuration store)",
             "  regentctl --api-url http://10.0.0.1:8008 list",
-            "                                          any member's REST interface: nothing of the store is needed",
-            "Without any of them, PATRONICTL_CONFIG_FILE or ~/.config/patroni/patronictl.yaml is read, and PATRONI_* variables.",
+            "                                          use any member's REST API; needs no access to the DCS",
+            "By default, regentctl reads $PATRONICTL_CONFIG_FILE or ~/.config/patroni/patronictl.yaml, and PATRONI_* variables.",
             "",
-            "Commands that change something ask before they do; --force does not, for scripts.",
-            "Every command explains itself:            regentctl switchover --help",
-            "In the shell's completion:                source <(regentctl completion bash)",
+            "Most commands that change the cluster ask for confirmation. In scripts, use --force to skip it.",
+            "To get help on a command:                 regentctl switchover --help",
+            "To enable shell completion:               source <(regentctl completion bash)",
             "",
-            "Exit codes: 0 done, 1 an error or not confirmed, 2 wrong command line. What a member refuses is told as",
-            "'Failed: ...' and ends with 0, as with patronictl: scripts read the text."
+            "Exit codes: 0 success, 1 error or not confirmed, 2 invalid command line. If a member refuses a request,",
+            "regentctl prints 'Failed: ...' and exits with 0, like patronictl, so scripts must check the output."
         })
 public final class CtlMain {
 
-    /** In the order of the help. */
+    /** The subcommands, in the order in which {@code --help} lists them. */
     private static final List<String> COMMANDS = List.of(
             "list",
             "topology",
@@ -74,25 +75,27 @@ public final class CtlMain {
             "check",
             "completion");
 
-    private static final String USUAL_FILE = ".config/patroni/patronictl.yaml";
+    private static final String DEFAULT_FILE = ".config/patroni/patronictl.yaml";
 
     @Option(
             names = {"-c", "--config-file"},
             paramLabel = "FILE",
-            description = "Where the store is and how members are asked: a YAML file or a folder of them.")
+            description =
+                    "The YAML file, or directory of YAML files, with the DCS address and the REST API credentials.")
     private Optional<Path> configFile = Optional.empty();
 
     @Option(
             names = {"-d", "--dcs-url", "--dcs"},
             paramLabel = "URL",
-            description = "The store, such as etcd3://10.0.0.7:2379/namespace, in place of the one configured.")
-    private Optional<String> storeUrl = Optional.empty();
+            description =
+                    "The URL of the DCS, such as etcd3://10.0.0.7:2379/namespace. Overrides the configuration file.")
+    private Optional<String> dcsUrl = Optional.empty();
 
     @Option(
             names = "--api-url",
             paramLabel = "URL",
             scope = ScopeType.INHERIT,
-            description = "The REST interface of any member, to do without the store.")
+            description = "The URL of any member's REST API, to use instead of the DCS.")
     private Optional<String> apiUrl = Optional.empty();
 
     @Option(
@@ -102,46 +105,49 @@ public final class CtlMain {
 
     private final Terminal terminal;
     private final Map<String, String> environment;
-    private Optional<Links> links;
+    private Optional<ClusterConnector> connector;
 
-    private CtlMain(Terminal terminal, Map<String, String> environment, Optional<Links> links) {
+    private CtlMain(Terminal terminal, Map<String, String> environment, Optional<ClusterConnector> connector) {
         this.terminal = terminal;
         this.environment = environment;
-        this.links = links;
+        this.connector = connector;
     }
 
     public static void main(String[] arguments) {
-        Requests.mayNameHosts();
+        RestRequests.allowHostHeader();
         int code = run(arguments);
         System.out.flush();
-        // To end Java by force takes 0.3 s where a thread of a client stands in a system call; to return does not.
-        if (code != 0 || areOthersAtWork()) {
-            // At once: nothing of ours hangs on the connection, and stores' clients take long to say good-bye.
+        // Return normally if possible: halt() takes 0.3 s if a DCS client's thread is blocked in a system call.
+        if (code != 0 || hasOtherNonDaemonThreads()) {
+            // Halt to skip the DCS clients' slow shutdown. That is safe because regentctl holds no lease or key.
             Runtime.getRuntime().halt(code);
         }
     }
 
-    /** Java would not end without them. */
-    private static boolean areOthersAtWork() {
+    private static boolean hasOtherNonDaemonThreads() {
         Thread[] threads = new Thread[Thread.activeCount() * 2];
         int count = Thread.enumerate(threads);
         return Arrays.stream(threads, 0, count)
                 .anyMatch(thread -> !thread.isDaemon() && thread != Thread.currentThread());
     }
 
-    /** Returns the exit code. What was opened is left to the end of the process. */
+    /** Runs a command and returns its exit code. Connections stay open until the process exits. */
     public static int run(String... arguments) {
-        Quiet.unlessAsked(System.getenv());
+        CtlLogging.configure(System.getenv());
         return new CtlMain(Terminal.ofProcess(), System.getenv(), Optional.empty()).execute(arguments);
     }
 
-    /** @param links in place of those that options and configuration would open */
-    static int run(Terminal terminal, Map<String, String> environment, Optional<Links> links, String... arguments) {
-        CtlMain ctl = new CtlMain(terminal, environment, links);
+    /** Runs a command. If {@code connector} is present, it replaces the configured connection to the cluster. */
+    static int run(
+            Terminal terminal,
+            Map<String, String> environment,
+            Optional<ClusterConnector> connector,
+            String... arguments) {
+        CtlMain ctl = new CtlMain(terminal, environment, connector);
         try {
             return ctl.execute(arguments);
         } finally {
-            ctl.links.ifPresent(Links::close);
+            ctl.connector.ifPresent(ClusterConnector::close);
         }
     }
 
@@ -149,21 +155,21 @@ public final class CtlMain {
         return model(List.of(arguments)).execute(arguments);
     }
 
-    /** The whole command with all its commands, for the reference and the manual pages. */
+    /** Returns the picocli model with all subcommands, to generate the reference and the manual pages. */
     public static CommandLine commandLine() {
         return new CtlMain(Terminal.ofProcess(), Map.of(), Optional.empty()).model(List.of());
     }
 
-    /** With one of the commands among the words only that one is made: to make all takes longer than to run most. */
-    private CommandLine model(List<String> words) {
+    /** Builds the picocli model with only the subcommands named in the arguments, because adding all is slow. */
+    private CommandLine model(List<String> arguments) {
         CommandLine model = new CommandLine(this);
-        List<String> named = COMMANDS.stream().filter(words::contains).toList();
+        List<String> named = COMMANDS.stream().filter(arguments::contains).toList();
         (named.isEmpty() ? COMMANDS : named).forEach(name -> model.addSubcommand(name, command(name)));
         model.setOut(Terminal.writer(terminal.out()));
         model.setErr(Terminal.writer(terminal.err()));
-        model.setColorScheme(CommandLine.Help.defaultColorScheme(terminal.isLive() ? Ansi.AUTO : Ansi.OFF));
-        model.setParameterExceptionHandler(new Complaints(terminal));
-        model.setExecutionExceptionHandler((failure, command, parsed) -> explained(failure));
+        model.setColorScheme(CommandLine.Help.defaultColorScheme(terminal.isInteractive() ? Ansi.AUTO : Ansi.OFF));
+        model.setParameterExceptionHandler(new UsageErrorHandler(terminal));
+        model.setExecutionExceptionHandler((failure, command, parsed) -> reportFailure(failure));
         return model;
     }
 
@@ -197,12 +203,12 @@ public final class CtlMain {
         };
     }
 
-    /** What a person can do something about is told in a sentence; anything else is our mistake and shown whole. */
-    private int explained(Exception failure) {
+    /** Prints a {@link CtlException} as a short message. Any other exception is a bug and gets a stack trace. */
+    private int reportFailure(Exception failure) {
         if (failure instanceof CtlException.Aborted) {
-            terminal.complain(failure.getMessage());
+            terminal.printError(failure.getMessage());
         } else if (failure instanceof CtlException) {
-            terminal.complain("Error: " + failure.getMessage());
+            terminal.printError("Error: " + failure.getMessage());
         } else {
             failure.printStackTrace(terminal.err());
         }
@@ -217,24 +223,24 @@ public final class CtlMain {
         return environment;
     }
 
-    /** Whether an option replaces the store of the configuration. */
-    boolean bypassesTheStore() {
-        return storeUrl.isPresent() || apiUrl.isPresent();
+    boolean overridesDcs() {
+        return dcsUrl.isPresent() || apiUrl.isPresent();
     }
 
-    Links links() throws CtlException {
-        if (links.isEmpty()) {
+    ClusterConnector connector() throws CtlException {
+        if (connector.isEmpty()) {
             try {
-                ClientConfig config = ClientConfig.read(file(), environment, storeUrl);
-                links = Optional.of(new Links(config, apiUrl, new HttpMemberApi(config, insecure), config::connect));
+                ClientConfig config = ClientConfig.read(file(), environment, dcsUrl);
+                connector = Optional.of(
+                        new ClusterConnector(config, apiUrl, new HttpMemberApi(config, insecure), config::connect));
             } catch (ConfigException e) {
                 throw new CtlException(e.getMessage());
             }
         }
-        return links.get();
+        return connector.get();
     }
 
-    /** A file that was named has to be there; the usual one need not. */
+    /** Returns the configuration file. An explicitly specified file must exist; the default file is optional. */
     private Optional<Path> file() throws CtlException {
         Optional<Path> named = configFile.or(() -> Optional.ofNullable(environment.get("PATRONICTL_CONFIG_FILE"))
                 .filter(text -> !text.isBlank())
@@ -243,11 +249,11 @@ public final class CtlMain {
             throw new CtlException("Provided config file " + named.get()
                     + " not existing or no read rights. Check the -c/--config-file parameter");
         }
-        return named.or(() -> Optional.of(Path.of(System.getProperty("user.home", "/"), USUAL_FILE))
+        return named.or(() -> Optional.of(Path.of(System.getProperty("user.home", "/"), DEFAULT_FILE))
                 .filter(Files::isReadable));
     }
 
-    /** What members call themselves, and our own. */
+    /** Provides the version line: the Patroni version that the agents report, and the version of pgregent. */
     static final class OwnVersion implements CommandLine.IVersionProvider {
         @Override
         public String[] getVersion() {

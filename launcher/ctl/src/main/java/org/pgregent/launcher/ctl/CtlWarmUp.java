@@ -14,8 +14,8 @@ import java.util.jar.JarFile;
 import java.util.regex.Pattern;
 
 /**
- * Loads what the command loads, so that the JVM can keep it in an archive: runs it against a member made up on the loopback, and
- * then takes from the jar what the clients of the stores load only when a call succeeds.
+ * Loads regentctl's classes for the JVM's class data sharing (CDS) archive. It runs commands against a fake member,
+ * then loads by name the classes that the DCS clients would load only after a successful call.
  */
 final class CtlWarmUp {
 
@@ -35,7 +35,7 @@ final class CtlWarmUp {
             "/history",
             "[[1, 1, \"\", \"\", \"a\"]]");
 
-    /** Of the stores' clients, as far as one call needs them. */
+    /** Matches the class files that the DCS clients need to make a call. */
     private static final Pattern CLIENTS = Pattern.compile("(org/pgregent/dcs/|io/etcd/jetcd/(?!.*[Tt]est)"
             + "|io/grpc/(internal/|netty/|[A-Z])|com/google/protobuf/[A-Z]|io/netty/(buffer|handler/codec/http2)/"
             + ").*\\.class");
@@ -53,7 +53,7 @@ final class CtlWarmUp {
         });
         server.start();
         String url = "http://127.0.0.1:" + server.getAddress().getPort();
-        for (List<String> words : List.of(
+        for (List<String> command : List.of(
                 List.of("--help"),
                 List.of("list", "--help"),
                 List.of("--api-url", url, "list"),
@@ -63,11 +63,11 @@ final class CtlWarmUp {
                 List.of("--api-url", url, "show-config"),
                 List.of("--api-url", url, "explain"),
                 List.of("--nonsense"))) {
-            CtlMain.run(words.toArray(String[]::new));
+            CtlMain.run(command.toArray(String[]::new));
         }
         server.stop(0);
-        for (String store : List.of("etcd3://127.0.0.1:1", "consul://127.0.0.1:1", "zookeeper://127.0.0.1:1")) {
-            CtlMain.run("-d", store, "list", "warm");
+        for (String dcsUrl : List.of("etcd3://127.0.0.1:1", "consul://127.0.0.1:1", "zookeeper://127.0.0.1:1")) {
+            CtlMain.run("-d", dcsUrl, "list", "warm");
         }
         loadClients(Path.of(System.getProperty("java.class.path").split(File.pathSeparator)[0]));
         System.exit(0);
@@ -85,12 +85,12 @@ final class CtlWarmUp {
         }
     }
 
-    /** Without running any of it. What wants a library that is not here is not needed either. */
+    /** Loads the class, or skips it if it depends on a missing library. */
     private static void load(String name) {
         try {
             Class.forName(name, false, CtlWarmUp.class.getClassLoader());
         } catch (ClassNotFoundException | LinkageError notHere) {
-            System.err.println("left out: " + name);
+            System.err.println("Skipping a class that cannot be loaded: " + name);
         }
     }
 }

@@ -3,33 +3,36 @@ package org.pgregent.launcher.ctl;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** The cluster follows another one. */
 @Command(
         name = "demote-cluster",
         description = {
-            "Make the whole cluster follow a server elsewhere: it takes no writes until promote-cluster.",
+            "Turn the cluster into a standby cluster of a remote server. It is read-only until promote-cluster.",
             "",
-            "For clusters of Patroni. Agents of pgregent cannot do this yet, and are left alone."
+            "Works only on Patroni clusters. pgregent does not support standby clusters yet, so its clusters are left unchanged."
         },
         footer = {"", "  regentctl demote-cluster --host 10.1.0.1 --port 5432"})
-final class DemoteClusterCommand extends StandbyCommand {
+final class DemoteClusterCommand extends StandbyClusterCommand {
 
-    @Option(names = "--host", paramLabel = "HOST", description = "Address of the remote server.")
+    @Option(names = "--host", paramLabel = "HOST", description = "The address of the remote server.")
     private Optional<String> host = Optional.empty();
 
-    @Option(names = "--port", paramLabel = "PORT", description = "Its port.")
+    @Option(names = "--port", paramLabel = "PORT", description = "The port of the remote server.")
     private Optional<Integer> port = Optional.empty();
 
     @Option(
             names = "--restore-command",
             paramLabel = "COMMAND",
-            description = "Fetches its WAL from an archive, as in PostgreSQL's restore_command.")
+            description = "The restore_command that fetches the remote server's WAL from an archive.")
     private Optional<String> restoreCommand = Optional.empty();
 
-    @Option(names = "--primary-slot-name", paramLabel = "SLOT", description = "The slot to use on the remote server.")
+    @Option(
+            names = "--primary-slot-name",
+            paramLabel = "SLOT",
+            description = "The replication slot to use on the remote server.")
     private Optional<String> slot = Optional.empty();
 
     DemoteClusterCommand() {

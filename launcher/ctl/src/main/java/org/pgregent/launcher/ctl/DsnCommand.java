@@ -1,15 +1,17 @@
 package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberLookup;
+import org.pgregent.launcher.ctl.client.Roles;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Where to connect to. */
 @Command(
         name = "dsn",
-        description =
-                "Print where a member's PostgreSQL is reached, as psql takes it: the leader's unless told otherwise.",
+        description = "Print the connection string (host and port) of a member, by default the leader.",
         footer = {
             "",
             "  psql \"$(regentctl dsn) user=app dbname=app\"",
@@ -23,20 +25,20 @@ final class DsnCommand extends CtlCommand {
     @Option(
             names = {"-r", "--role"},
             paramLabel = "ROLE",
-            description = "The first member with this role: ${COMPLETION-CANDIDATES}")
+            description = "Use the first member with this role: ${COMPLETION-CANDIDATES}")
     private Optional<Roles> role = Optional.empty();
 
     @Option(
             names = {"-m", "--member"},
             paramLabel = "MEMBER",
-            description = "This member.")
+            description = "Use the member with this name.")
     private Optional<String> member = Optional.empty();
 
     @Override
     int run() throws CtlException {
-        Member found = Choice.one(cluster(cluster).state(), role, member)
+        Member found = MemberLookup.find(cluster(cluster).state(), role, member)
                 .orElseThrow(() -> new CtlException("Can not find a suitable member"));
-        terminal().say("host=" + found.host().orElse("") + " port=" + found.port());
+        terminal().println("host=" + found.host().orElse("") + " port=" + found.port());
         return 0;
     }
 }

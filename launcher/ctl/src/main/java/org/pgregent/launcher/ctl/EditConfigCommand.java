@@ -10,24 +10,29 @@ import java.util.Optional;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
-import org.pgregent.launcher.ctl.Cluster.SharedConfig;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.Cluster.SharedConfig;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.AnsiColors;
+import org.pgregent.launcher.ctl.console.Editor;
+import org.pgregent.launcher.ctl.console.Yamls;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Changes the configuration all members share. */
 @Command(
         name = "edit-config",
         description = {
-            "Change the configuration that all members share: in an editor, or by options. What changes is shown first.",
+            "Change the cluster's dynamic configuration, in an editor or with options. Shows a diff before applying it.",
             "",
-            "Values are YAML; null removes. Some parameters of PostgreSQL need a restart: list shows the members with a pending restart."
+            "Values are YAML; null removes a key. Some PostgreSQL parameters need a restart; 'regentctl list' shows the members with a pending restart."
         },
         footer = {
             "",
-            "  regentctl edit-config                                    in $EDITOR",
+            "  regentctl edit-config                                    open it in $EDITOR",
             "  regentctl edit-config -s ttl=30 -p max_connections=200",
-            "  regentctl edit-config -p work_mem=null --force           back to the default, for scripts",
+            "  regentctl edit-config -p work_mem=null --force           reset to the default, without confirmation",
             "  regentctl edit-config --apply - --force < change.yml"
         })
 final class EditConfigCommand extends CtlCommand {
@@ -39,89 +44,88 @@ final class EditConfigCommand extends CtlCommand {
 
     @Option(
             names = {"-q", "--quiet"},
-            description = "Do not show what changes.")
+            description = "Do not show the diff.")
     private boolean quiet;
 
     @Option(
             names = {"-s", "--set"},
             paramLabel = "KEY=VALUE",
-            description = "Set a value; dots lead into sections, such as postgresql.use_pg_rewind=true.")
+            description = "Set a value. Separate nested keys with dots, as in postgresql.use_pg_rewind=true.")
     private List<String> settings = new ArrayList<>();
 
     @Option(
             names = {"-p", "--pg"},
             paramLabel = "NAME=VALUE",
-            description = "Set a parameter of PostgreSQL.")
+            description = "Set a PostgreSQL parameter.")
     private List<String> parameters = new ArrayList<>();
 
     @Option(
             names = "--apply",
             paramLabel = "FILE",
-            description = "Merge this YAML into the configuration; - is the standard input.")
+            description = "Merge this YAML file into the configuration; - means standard input.")
     private Optional<String> apply = Optional.empty();
 
     @Option(
             names = "--replace",
             paramLabel = "FILE",
-            description = "Replace the configuration with this YAML; - is the standard input.")
+            description = "Replace the configuration with this YAML file; - means standard input.")
     private Optional<String> replace = Optional.empty();
 
-    @Option(names = "--force", description = "Ask nothing.")
+    @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
     @Override
     int run() throws CtlException {
         Cluster cluster = cluster(name);
-        String title = name.or(this::usual).orElse("cluster");
+        String title = name.or(this::defaultScope).orElse("cluster");
         SharedConfig before = cluster.config()
                 .orElseThrow(() -> new CtlException("The config key does not exist in the cluster " + title));
         boolean edited = apply.isEmpty() && replace.isEmpty() && settings.isEmpty() && parameters.isEmpty();
         Map<String, Object> after =
-                edited ? Editor.edit(title, before.document(), environment()) : changed(before.document());
+                edited ? Editor.edit(title, before.document(), environment()) : applyOptions(before.document());
         String old = Yamls.block(before.document());
         String next = Yamls.block(after);
         if (old.equals(next)) {
-            terminal().say("Not changed");
+            terminal().println("Not changed");
             return 0;
         }
         if (!quiet) {
-            show(old.lines().toList(), next.lines().toList());
+            showDiff(old.lines().toList(), next.lines().toList());
         }
         warn(before.document(), after);
-        boolean typed = apply.or(() -> replace).filter("-"::equals).isPresent();
-        if (typed && !force) {
-            terminal().say("Use --force option to apply changes");
+        boolean fromStdin = apply.or(() -> replace).filter("-"::equals).isPresent();
+        if (fromStdin && !force) {
+            terminal().println("Use --force option to apply changes");
             return 0;
         }
         if (force || terminal().confirm("Apply these changes?")) {
-            if (!cluster.change(before, after)) {
+            if (!cluster.updateConfig(before, after)) {
                 throw new CtlException("Config modification aborted due to concurrent changes");
             }
-            terminal().say("Configuration changed");
+            terminal().println("Configuration changed");
         }
         return 0;
     }
 
-    /** The agents may be Patroni's, which know these modes; it is for the person to judge. */
+    /** Warns about new settings that pgregent does not support. They are allowed, as the cluster may run Patroni. */
     private void warn(Map<String, Object> before, Map<String, Object> after) {
-        List<String> added = Settings.newlyAsked(new DynamicConfig(before), new DynamicConfig(after));
+        List<String> added = Settings.newlyUnsupported(new DynamicConfig(before), new DynamicConfig(after));
         if (!added.isEmpty()) {
             terminal()
-                    .complain(
-                            "Warning: with " + String.join(", ", added)
-                                    + " no agent of this version takes the lead, or it counts as off: it comes with a later one");
+                    .printError("Warning: this version of pgregent does not support " + String.join(", ", added)
+                            + ". A running primary keeps running, but no other pgregent node can take over from it.");
         }
     }
 
-    private Optional<String> usual() {
+    private Optional<String> defaultScope() {
         try {
-            return links().config().scope();
+            return connector().config().scope();
         } catch (CtlException unknown) {
             return Optional.empty();
         }
     }
 
-    private Map<String, Object> changed(Map<String, Object> document) throws CtlException {
+    private Map<String, Object> applyOptions(Map<String, Object> document) throws CtlException {
         Map<String, Object> after = replace.isPresent() ? Editor.read(replace.get(), terminal()) : document;
         if (apply.isPresent()) {
             after = DynamicPatch.applied(new DynamicConfig(after), Editor.read(apply.get(), terminal()))
@@ -146,7 +150,7 @@ final class EditConfigCommand extends CtlCommand {
         return setting.substring(0, equals).strip();
     }
 
-    /** Names of PostgreSQL's parameters may have dots themselves. */
+    /** Splits a key at its dots, except within the name of a PostgreSQL parameter, which may contain dots. */
     private static List<String> path(String key) {
         String prefix = String.join(".", PARAMETERS) + ".";
         if (key.startsWith(prefix)) {
@@ -157,12 +161,13 @@ final class EditConfigCommand extends CtlCommand {
         return List.of(key.split("\\."));
     }
 
-    /** Replaces what is there as a whole; what is above it and no section becomes one. */
+    /** Returns a copy with the value at the path set, or removed if null. Creates parent mappings as needed. */
     private static Map<String, Object> set(Map<String, Object> document, List<String> path, Object value) {
         Map<String, Object> copy = new LinkedHashMap<>(document);
         String key = path.get(0);
         if (path.size() > 1) {
-            Map<String, Object> below = copy.get(key) instanceof Map<?, ?> map ? ClusterState.strings(map) : Map.of();
+            Map<String, Object> below =
+                    copy.get(key) instanceof Map<?, ?> map ? ClusterState.withStringKeys(map) : Map.of();
             if (value != null || !below.isEmpty()) {
                 copy.put(key, set(below, path.subList(1, path.size()), value));
             }
@@ -174,10 +179,10 @@ final class EditConfigCommand extends CtlCommand {
         return copy;
     }
 
-    private void show(List<String> before, List<String> after) {
+    private void showDiff(List<String> before, List<String> after) {
         for (String line :
                 UnifiedDiffUtils.generateUnifiedDiff("", "", before, DiffUtils.diff(before, after), CONTEXT)) {
-            terminal().say(terminal().isLive() ? Paint.difference(line) : line);
+            terminal().println(terminal().isInteractive() ? AnsiColors.diffLine(line) : line);
         }
     }
 

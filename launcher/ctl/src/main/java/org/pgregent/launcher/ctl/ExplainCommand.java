@@ -8,39 +8,42 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.MemberLookup;
+import org.pgregent.launcher.ctl.console.Yamls;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Why a member does what it does. */
 @Command(
         name = "explain",
         description = {
-            "Ask a member of pgregent what it decided last, and why; the leader, unless another is named.",
+            "Show the latest decision of a member's agent and the reason for it. Queries the leader by default.",
             "",
-            "Agents of Patroni do not answer this: read their log."
+            "Patroni does not support this command; read its log instead."
         },
         footer = {
             "",
-            "  regentctl explain                                   why the leader leads",
-            "  regentctl explain -m node2                          why that one does not",
-            "  regentctl --api-url http://10.0.0.2:8008 explain    that member itself, also when the store is away"
+            "  regentctl explain                                   the leader's latest decision",
+            "  regentctl explain -m node2                          why node2 is not the leader",
+            "  regentctl --api-url http://10.0.0.2:8008 explain    query that member directly, even if the DCS is down"
         })
 final class ExplainCommand extends CtlCommand {
 
-    private static final Set<String> TOLD =
+    private static final Set<String> FORMATTED_KEYS =
             Set.of("name", "role", "state", "leads", "decision", "candidates", "changes");
 
-    /** There is no table of it. */
-    private enum Data {
+    private enum DataFormat {
         json,
         yaml,
         yml
     }
 
-    /** Of a list; the whole is in the answer for programs. */
-    private static final int MOST = 10;
+    /** The maximum number of entries printed for a list. JSON and YAML output is not truncated. */
+    private static final int MAX_ENTRIES = 10;
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
@@ -48,46 +51,46 @@ final class ExplainCommand extends CtlCommand {
     @Option(
             names = {"-m", "--member"},
             paramLabel = "MEMBER",
-            description = "This member.")
+            description = "Query the member with this name.")
     private Optional<String> member = Optional.empty();
 
     @Option(
             names = {"-f", "--format"},
             paramLabel = "FORMAT",
-            description = "json or yaml: the whole answer, for programs.")
-    private Optional<Data> format = Optional.empty();
+            description = "Print the complete response as json or yaml.")
+    private Optional<DataFormat> format = Optional.empty();
 
     @Override
     int run() throws CtlException {
         String url = url();
-        Map<String, Object> answer = ask(url);
+        Map<String, Object> answer = fetchExplanation(url);
         if (format.isPresent()) {
             terminal()
-                    .say(
-                            format.get() == Data.json
+                    .println(
+                            format.get() == DataFormat.json
                                     ? Json.spaced(answer)
                                     : Yamls.block(answer).stripTrailing());
             return 0;
         }
         terminal()
-                .say(answer.get("name") + ": " + answer.get("role") + ", " + answer.get("state")
-                        + (Boolean.TRUE.equals(answer.get("leads")) ? byWhat(answer) : ""));
+                .println(answer.get("name") + ": " + answer.get("role") + ", " + answer.get("state")
+                        + (Boolean.TRUE.equals(answer.get("leads")) ? leadershipBasis(answer) : ""));
         if (answer.get("decision") instanceof Map<?, ?> decision) {
-            terminal().say("  " + decision.get("action") + ", because " + decision.get("because"));
-            terminal().say("  decided at " + decision.get("at") + " by the rule " + decision.get("rule"));
+            terminal().println("  " + decision.get("action") + ", because " + decision.get("because"));
+            terminal().println("  decided at " + decision.get("at") + " by the rule " + decision.get("rule"));
         }
         Map<String, Object> rest = new LinkedHashMap<>(answer);
-        rest.keySet().removeAll(TOLD);
+        rest.keySet().removeAll(FORMATTED_KEYS);
         if (!rest.isEmpty()) {
-            terminal().say("");
-            terminal().say(Yamls.block(rest).stripTrailing());
+            terminal().println("");
+            terminal().println(Yamls.block(rest).stripTrailing());
         }
-        lines(
-                "What it did before",
+        printList(
+                "Earlier decisions",
                 answer.get("changes"),
                 each -> each.get("at") + " " + each.get("action") + ", because " + each.get("because"));
-        lines(
-                "Who could lead",
+        printList(
+                "Eligible to become leader",
                 answer.get("candidates"),
                 each -> each.get("name")
                         + (Boolean.TRUE.equals(each.get("eligible")) ? ": yes, " : ": no, ")
@@ -95,47 +98,47 @@ final class ExplainCommand extends CtlCommand {
         return 0;
     }
 
-    private void lines(String title, Object list, Function<Map<?, ?>, String> words) {
+    private void printList(String title, Object list, Function<Map<?, ?>, String> formatter) {
         if (list instanceof List<?> all && !all.isEmpty()) {
-            terminal().say("");
-            terminal().say(title);
-            all.subList(Math.max(0, all.size() - MOST), all.size()).stream()
+            terminal().println("");
+            terminal().println(title);
+            all.subList(Math.max(0, all.size() - MAX_ENTRIES), all.size()).stream()
                     .filter(Map.class::isInstance)
-                    .forEach(each -> terminal().say("  " + words.apply((Map<?, ?>) each)));
+                    .forEach(each -> terminal().println("  " + formatter.apply((Map<?, ?>) each)));
         }
     }
 
-    /** Without a name the member at {@code --api-url} is meant: it may be the only one that answers. */
+    /** Returns the API URL of the member to query: the one named by --member, else --api-url, else the leader. */
     private String url() throws CtlException {
-        Optional<String> api = links().apiUrl();
+        Optional<String> api = connector().apiUrl();
         if (api.isPresent() && member.isEmpty()) {
             return api.get().replaceFirst("/(patroni/?)?$", "");
         }
-        Member found = Choice.one(cluster(name).state(), Optional.empty(), member)
+        Member found = MemberLookup.find(cluster(name).state(), Optional.empty(), member)
                 .orElseThrow(() -> new CtlException(
                         member.isPresent()
-                                ? "there is no member " + member.get() + ": see list"
-                                : "no node leads: name a member with -m"));
-        return Selection.api(found);
+                                ? "the cluster has no member " + member.get() + ": see 'regentctl list'"
+                                : "the cluster has no leader: specify a member with -m"));
+        return MemberSelection.api(found);
     }
 
-    private Map<String, Object> ask(String url) throws CtlException {
+    private Map<String, Object> fetchExplanation(String url) throws CtlException {
         try {
-            Answer answer = links().api().get(url + "/regent/explain");
+            Answer answer = connector().api().get(url + "/regent/explain");
             return Json.object(answer.body())
                     .filter(document -> answer.isOk() && document.containsKey("name"))
                     .orElseThrow(
                             () -> new CtlException(
-                                    url + " does not explain itself, " + answer.words()
-                                            + ": it is an agent of Patroni, or only answers its own host and callers with the password"));
+                                    url + " did not return an explanation, " + answer.describe()
+                                            + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
         } catch (IOException e) {
-            throw new CtlException(url + " does not answer: " + Reasons.of(e));
+            throw new CtlException(url + " is not reachable: " + FailureMessages.of(e));
         }
     }
 
-    private static String byWhat(Map<String, Object> answer) {
+    private static String leadershipBasis(Map<String, Object> answer) {
         return answer.get("failsafe") instanceof Map<?, ?> failsafe && failsafe.containsKey("remaining_seconds")
-                ? ", leads in failsafe mode"
+                ? ", remains leader in failsafe mode"
                 : ", holds the leader key";
     }
 }

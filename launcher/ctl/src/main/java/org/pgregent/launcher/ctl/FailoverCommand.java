@@ -1,17 +1,17 @@
 package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** A person names the next leader. */
 @Command(
         name = "failover",
         description = {
-            "Make the member you name the leader, also where there is none and the agents do not choose one by themselves.",
+            "Promote the specified member, even if the cluster has no leader and does not elect one automatically.",
             "",
-            "What the candidate has not received is lost: look at its lag first. While the leader is well, use switchover."
+            "Transactions that the candidate has not received are lost, so check its lag first. If the leader is healthy, use switchover."
         },
         footer = {"", "  regentctl failover --candidate node2"})
 final class FailoverCommand extends CtlCommand {
@@ -19,16 +19,17 @@ final class FailoverCommand extends CtlCommand {
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> cluster = Optional.empty();
 
-    @Option(names = "--candidate", paramLabel = "MEMBER", description = "Who is to lead.")
+    @Option(names = "--candidate", paramLabel = "MEMBER", description = "The member to promote.")
     private Optional<String> candidate = Optional.empty();
 
-    @Option(names = "--force", description = "Ask nothing.")
+    @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
     @Override
     int run() throws CtlException {
-        var wish = new HandoverDialog.Wish("failover", Optional.empty(), candidate, Optional.empty(), force);
-        new HandoverDialog(terminal(), links().api(), cluster(cluster), wish).hold();
+        var options =
+                new HandoverDialog.HandoverOptions("failover", Optional.empty(), candidate, Optional.empty(), force);
+        new HandoverDialog(terminal(), connector().api(), cluster(cluster), options).run();
         return 0;
     }
 }

@@ -5,7 +5,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.FailoverRequest;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Roles;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
@@ -13,11 +20,10 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
-/** Calls off what was scheduled. */
 @Command(
         name = "flush",
         customSynopsis = "regentctl flush [OPTIONS] CLUSTER [MEMBER...] restart|switchover",
-        description = "Call off a scheduled restart or switchover.",
+        description = "Cancel a scheduled restart or switchover.",
         footer = {"", "  regentctl flush main switchover", "  regentctl flush main node1 restart"})
 final class FlushCommand extends CtlCommand {
 
@@ -32,7 +38,7 @@ final class FlushCommand extends CtlCommand {
             paramLabel = "MEMBER... restart|switchover",
             arity = "1..*",
             description = "The members (default: all), then what to cancel: restart or switchover.")
-    private List<String> words = new ArrayList<>();
+    private List<String> arguments = new ArrayList<>();
 
     @Option(
             names = {"-r", "--role"},
@@ -40,15 +46,15 @@ final class FlushCommand extends CtlCommand {
             description = "Only members with this role: ${COMPLETION-CANDIDATES}")
     private Roles role = Roles.any;
 
-    @Option(names = "--force", description = "Ask nothing.")
+    @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
     @Override
     int run() throws CtlException {
-        String what = words.get(words.size() - 1);
+        String what = arguments.get(arguments.size() - 1);
         return switch (what) {
-            case "restart" -> restarts(words.subList(0, words.size() - 1));
-            case "switchover" -> switchover();
+            case "restart" -> cancelRestarts(arguments.subList(0, arguments.size() - 1));
+            case "switchover" -> cancelSwitchover();
             default ->
                 throw new ParameterException(
                         spec.commandLine(),
@@ -57,60 +63,73 @@ final class FlushCommand extends CtlCommand {
         };
     }
 
-    private int restarts(List<String> members) throws CtlException {
-        Selection selection = new Selection();
+    private int cancelRestarts(List<String> members) throws CtlException {
+        MemberSelection selection = new MemberSelection();
         selection.members = members;
         selection.role = role;
         selection.force = force;
-        List<Member> chosen = selection.of(Selection.shown(terminal(), cluster(Optional.of(name)), name));
+        List<Member> chosen =
+                selection.select(MemberSelection.showCluster(terminal(), cluster(Optional.of(name)), name));
         selection.confirm(terminal(), "flush", chosen, "flush");
         int exit = 0;
         for (Member member : chosen) {
             if (member.map("scheduled_restart").isEmpty()) {
-                terminal().say("No scheduled restart for member " + member.name());
+                terminal().println("No scheduled restart for member " + member.name());
                 continue;
             }
             try {
-                Answer answer = links().api()
-                        .send("DELETE", Selection.api(member) + "/restart", Optional.empty(), MemberApi.QUICK);
+                Answer answer = connector()
+                        .api()
+                        .send(
+                                "DELETE",
+                                MemberSelection.api(member) + "/restart",
+                                Optional.empty(),
+                                MemberApi.SHORT_TIMEOUT);
                 terminal()
-                        .say(
+                        .println(
                                 answer.isOk()
                                         ? "Success: flush scheduled restart for member " + member.name()
                                         : "Failed: flush scheduled restart for member " + member.name() + ", "
-                                                + answer.words());
+                                                + answer.describe());
             } catch (IOException e) {
-                terminal().complain("Error: no answer from member " + member.name() + " (" + Reasons.of(e) + ")");
+                terminal()
+                        .printError(
+                                "Error: no answer from member " + member.name() + " (" + FailureMessages.of(e) + ")");
                 exit = 1;
             }
         }
         return exit;
     }
 
-    private int switchover() throws CtlException {
+    private int cancelSwitchover() throws CtlException {
         Cluster cluster = cluster(Optional.of(name));
         ClusterState state = cluster.state();
         if (state.planned().isEmpty()) {
-            terminal().say("No pending scheduled switchover");
+            terminal().println("No pending scheduled switchover");
             return 0;
         }
         for (Member member : state.leaderFirst()) {
             try {
-                Answer answer = links().api()
-                        .send("DELETE", Selection.api(member) + "/switchover", Optional.empty(), MemberApi.QUICK);
+                Answer answer = connector()
+                        .api()
+                        .send(
+                                "DELETE",
+                                MemberSelection.api(member) + "/switchover",
+                                Optional.empty(),
+                                MemberApi.SHORT_TIMEOUT);
                 if (answer.isOk() || answer.status() == 404) {
-                    terminal().say(answer.isOk() ? "Success: " + answer.body() : "Failed: " + answer.body());
+                    terminal().println(answer.isOk() ? "Success: " + answer.body() : "Failed: " + answer.body());
                     return 0;
                 }
                 terminal()
-                        .say("Failed: member=" + member.name() + ", status_code=" + answer.status() + ", ("
+                        .println("Failed: member=" + member.name() + ", status_code=" + answer.status() + ", ("
                                 + answer.body() + ")");
             } catch (IOException e) {
-                terminal().complain("Member " + member.name() + " is not accessible: " + Reasons.of(e));
+                terminal().printError("Member " + member.name() + " is not accessible: " + FailureMessages.of(e));
             }
         }
-        terminal().sayWhen("Could not find any accessible member of cluster " + state.scope());
-        cluster.order(FailoverRequest.NONE);
+        terminal().printTimestamped("Could not find any accessible member of cluster " + state.scope());
+        cluster.writeFailoverKey(FailoverRequest.NONE);
         return 0;
     }
 }

@@ -9,17 +9,23 @@ import java.util.stream.Collectors;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.ScheduledTime;
-import org.pgregent.launcher.ctl.Cluster.SharedConfig;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.Cluster.SharedConfig;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.MemberTable;
+import org.pgregent.launcher.ctl.console.ScheduleParser;
+import org.pgregent.launcher.ctl.console.Terminal;
 
-/** The dialogue that ends in another leader: shows the cluster, asks what is missing, asks whether it is meant, and orders it. */
+/** Shows the cluster, prompts for missing options and confirmation, and requests a switchover or failover. */
 final class HandoverDialog {
 
-    /**
-     * @param action {@code switchover} from a leader that hands over, or {@code failover} to a member that is named
-     * @param force nothing is asked
-     */
-    record Wish(
+    /** {@code action} is "switchover" or "failover"; {@code force} skips all prompts. */
+    record HandoverOptions(
             String action,
             Optional<String> leader,
             Optional<String> candidate,
@@ -34,37 +40,37 @@ final class HandoverDialog {
     private final Terminal terminal;
     private final MemberApi api;
     private final Cluster cluster;
-    private final Wish wish;
+    private final HandoverOptions options;
 
-    HandoverDialog(Terminal terminal, MemberApi api, Cluster cluster, Wish wish) {
+    HandoverDialog(Terminal terminal, MemberApi api, Cluster cluster, HandoverOptions options) {
         this.terminal = terminal;
         this.api = api;
         this.cluster = cluster;
-        this.wish = wish;
+        this.options = options;
     }
 
-    void hold() throws CtlException {
-        terminal.say("Current cluster topology");
+    void run() throws CtlException {
+        terminal.println("Current cluster topology");
         ClusterState state = show();
-        Optional<Member> leader = wish.isSwitchover() ? Optional.of(handingOver(state)) : state.leader();
+        Optional<Member> leader = options.isSwitchover() ? Optional.of(currentLeader(state)) : state.leader();
         Optional<String> candidate = candidate(state);
-        Optional<ScheduledTime> at = wish.isSwitchover() ? time(state.paused()) : Optional.empty();
+        Optional<ScheduledTime> at = options.isSwitchover() ? time(state.paused()) : Optional.empty();
         confirm(state, leader, candidate, at);
-        order(state, leader, candidate, at);
+        submit(state, leader, candidate, at);
     }
 
     private ClusterState show() throws CtlException {
         ClusterState state = cluster.state();
-        terminal.say(new MemberTable(state).list(Format.pretty, false));
+        terminal.println(new MemberTable(state).list(Format.pretty, false));
         return state;
     }
 
-    private Member handingOver(ClusterState state) throws CtlException {
+    private Member currentLeader(ClusterState state) throws CtlException {
         Member leader = state.leader().orElseThrow(() -> new CtlException("This cluster has no leader"));
         String title = leader.role().equals("standby_leader") ? "Standby Leader" : "Primary";
-        String named = wish.leader().isPresent() || wish.force()
-                ? wish.leader().orElse(leader.name())
-                : terminal.ask(title, Optional.of(leader.name()));
+        String named = options.leader().isPresent() || options.force()
+                ? options.leader().orElse(leader.name())
+                : terminal.prompt(title, Optional.of(leader.name()));
         if (!named.equals(leader.name())) {
             throw new CtlException("Member " + named + " is not the leader of cluster " + state.scope());
         }
@@ -78,16 +84,16 @@ final class HandoverDialog {
                 .sorted()
                 .toList();
         if (fit.isEmpty()) {
-            throw new CtlException("No candidates found to " + wish.action() + " to");
+            throw new CtlException("No candidates found to " + options.action() + " to");
         }
-        Optional<String> named = wish.candidate();
-        if (named.isEmpty() && !wish.force()) {
+        Optional<String> named = options.candidate();
+        if (named.isEmpty() && !options.force()) {
             String names = fit.stream().collect(Collectors.joining("', '", "['", "']"));
-            named = Optional.of(terminal.ask("Candidate " + names, Optional.of("")));
+            named = Optional.of(terminal.prompt("Candidate " + names, Optional.of("")));
         }
         named = named.filter(name -> !name.isEmpty());
         if (named.isEmpty()) {
-            if (!wish.isSwitchover()) {
+            if (!options.isSwitchover()) {
                 throw new CtlException("Failover could be performed only to a specific candidate");
             }
             return named;
@@ -104,11 +110,11 @@ final class HandoverDialog {
     }
 
     private Optional<ScheduledTime> time(boolean paused) throws CtlException {
-        String question = "When should the switchover take place (e.g. " + Times.example(terminal) + " ) ";
-        String text = wish.scheduled().isPresent() || wish.force()
-                ? wish.scheduled().orElse("now")
-                : terminal.ask(question, Optional.of("now"));
-        Optional<ScheduledTime> at = Times.parse(text, terminal);
+        String question = "When should the switchover take place (e.g. " + ScheduleParser.example(terminal) + " ) ";
+        String text = options.scheduled().isPresent() || options.force()
+                ? options.scheduled().orElse("now")
+                : terminal.prompt(question, Optional.of("now"));
+        Optional<ScheduledTime> at = ScheduleParser.parse(text, terminal);
         if (at.isPresent() && paused) {
             throw new CtlException("Can't schedule switchover in the paused state");
         }
@@ -118,10 +124,10 @@ final class HandoverDialog {
     private void confirm(
             ClusterState state, Optional<Member> leader, Optional<String> candidate, Optional<ScheduledTime> at)
             throws CtlException {
-        if (wish.force()) {
+        if (options.force()) {
             return;
         }
-        if (!wish.isSwitchover()
+        if (!options.isSwitchover()
                 && isAsynchronous(state, candidate.orElse(""))
                 && !terminal.confirm(
                         "Are you sure you want to failover to the asynchronous node " + candidate.orElse("") + "?")) {
@@ -130,15 +136,15 @@ final class HandoverDialog {
         String what = at.isPresent()
                 ? "schedule switchover of cluster " + state.scope() + " at "
                         + at.get().iso()
-                : wish.action() + " cluster " + state.scope();
+                : options.action() + " cluster " + state.scope();
         String demoting = leader.map(member -> ", demoting current leader " + member.name())
                 .orElse("");
         if (!terminal.confirm("Are you sure you want to " + what + demoting + "?")) {
-            throw new CtlException(at.isPresent() ? "Aborting scheduled switchover" : "Aborting " + wish.action());
+            throw new CtlException(at.isPresent() ? "Aborting scheduled switchover" : "Aborting " + options.action());
         }
     }
 
-    /** It may lack what was acknowledged last. */
+    /** Returns whether synchronous mode is on but the candidate is asynchronous, so it may lack commits. */
     private boolean isAsynchronous(ClusterState state, String candidate) throws CtlException {
         Optional<Object> mode =
                 cluster.config().map(SharedConfig::document).map(document -> document.get("synchronous_mode"));
@@ -150,12 +156,12 @@ final class HandoverDialog {
                         .isPresent();
     }
 
-    private void order(
+    private void submit(
             ClusterState state, Optional<Member> leader, Optional<String> candidate, Optional<ScheduledTime> at)
             throws CtlException {
         Map<String, Object> body = new LinkedHashMap<>();
         body.put("candidate", candidate.orElse(null));
-        if (wish.isSwitchover()) {
+        if (options.isSwitchover()) {
             body.put("leader", leader.map(Member::name).orElse(null));
         }
         at.ifPresent(time -> body.put("scheduled_at", time.iso()));
@@ -163,30 +169,30 @@ final class HandoverDialog {
                 leader.or(() -> state.member(candidate.orElse(""))).flatMap(Member::api);
         Answer answer;
         try {
-            answer = ask(url.orElseThrow(() -> new IOException("no REST interface is known")), body);
+            answer = post(url.orElseThrow(() -> new IOException("the member publishes no REST API address")), body);
         } catch (IOException e) {
-            terminal.sayWhen("Could not " + wish.action() + " using Patroni api, falling back to DCS");
-            cluster.order(new FailoverRequest(
-                    wish.isSwitchover() ? leader.map(Member::name) : Optional.empty(),
+            terminal.printTimestamped("Could not " + options.action() + " using Patroni api, falling back to DCS");
+            cluster.writeFailoverKey(new FailoverRequest(
+                    options.isSwitchover() ? leader.map(Member::name) : Optional.empty(),
                     candidate,
                     at.map(ScheduledTime::iso)));
             show();
             return;
         }
         if (answer.status() != 200 && answer.status() != 202) {
-            terminal.say((wish.isSwitchover() ? "Switchover" : "Failover") + " failed, details: " + answer.status()
-                    + ", " + answer.body());
+            terminal.println((options.isSwitchover() ? "Switchover" : "Failover") + " failed, details: "
+                    + answer.status() + ", " + answer.body());
             return;
         }
-        terminal.sayWhen(answer.body());
+        terminal.printTimestamped(answer.body());
         show();
     }
 
-    /** Very old agents know only the one word. */
-    private Answer ask(String url, Map<String, Object> body) throws IOException, CtlException {
-        Answer answer = api.send("POST", url + "/" + wish.action(), Optional.of(body), MemberApi.PATIENT);
+    /** Sends the request. Retries at /failover on status 501, because very old Patroni versions have no /switchover. */
+    private Answer post(String url, Map<String, Object> body) throws IOException, CtlException {
+        Answer answer = api.send("POST", url + "/" + options.action(), Optional.of(body), MemberApi.LONG_TIMEOUT);
         return answer.status() == 501
-                ? api.send("POST", url + "/failover", Optional.of(body), MemberApi.PATIENT)
+                ? api.send("POST", url + "/failover", Optional.of(body), MemberApi.LONG_TIMEOUT)
                 : answer;
     }
 }

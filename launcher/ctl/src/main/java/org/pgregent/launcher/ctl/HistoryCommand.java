@@ -4,16 +4,18 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import org.pgregent.launcher.ctl.Listing.Column;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.Listing;
+import org.pgregent.launcher.ctl.console.Listing.Column;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The timelines' ends. */
 @Command(
         name = "history",
         description =
-                "Show when the cluster changed its leader: where each timeline ended, why, and who led from then on.")
+                "Show the history of failovers and switchovers: the LSN at which each timeline ended, the reason, and the new leader.")
 final class HistoryCommand extends CtlCommand {
 
     private static final List<Column> COLUMNS = List.of(
@@ -29,7 +31,7 @@ final class HistoryCommand extends CtlCommand {
     @Option(
             names = {"-f", "--format"},
             paramLabel = "FORMAT",
-            description = "${COMPLETION-CANDIDATES}")
+            description = "The output format: ${COMPLETION-CANDIDATES}")
     private Format format = Format.pretty;
 
     @Override
@@ -42,7 +44,7 @@ final class HistoryCommand extends CtlCommand {
             }
             listing.add(row);
         }
-        terminal().say(listing.text(format, Optional.empty()));
+        terminal().println(listing.text(format, Optional.empty()));
         return 0;
     }
 }

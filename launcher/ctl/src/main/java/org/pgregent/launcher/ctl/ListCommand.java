@@ -3,25 +3,28 @@ package org.pgregent.launcher.ctl;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.MemberTable;
+import org.pgregent.launcher.ctl.console.RepeatOptions;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The table of members. */
 @Command(
         name = "list",
         description = {
-            "Show the members of a cluster: who leads, who follows, and how far behind.",
+            "List the members of a cluster with their role, state and replication lag.",
             "",
-            "Lag is what a replica has not received or not replayed yet of what the leader has written, in megabytes. TL is"
-                    + " the timeline: it grows with each promotion, and a member that stays behind on it needs a look."
+            "Lag is the amount of WAL, in megabytes, that a standby has not yet received or replayed. TL is"
+                    + " the timeline: it increases with each promotion. Investigate a member that stays on an older timeline."
         },
         footer = {
             "",
-            "  regentctl list                 the configured cluster",
-            "  regentctl list -e              with tags, pending restarts and schedules, even if there are none",
-            "  regentctl list -f json main    for programs"
+            "  regentctl list                 the cluster in the configuration file",
+            "  regentctl list -e              always show the columns for tags and for pending and scheduled restarts",
+            "  regentctl list -f json main    the cluster 'main', as JSON"
         })
 final class ListCommand extends CtlCommand {
 
@@ -35,36 +38,36 @@ final class ListCommand extends CtlCommand {
 
     @Option(
             names = {"-t", "--timestamp"},
-            description = "Print the time first.")
+            description = "Print a timestamp before the table.")
     private boolean timestamp;
 
     @Option(
             names = {"-f", "--format"},
             paramLabel = "FORMAT",
-            description = "${COMPLETION-CANDIDATES}")
+            description = "The output format: ${COMPLETION-CANDIDATES}")
     private Format format = Format.pretty;
 
     @Mixin
-    private Repeat repeat = new Repeat();
+    private RepeatOptions repeat = new RepeatOptions();
 
     @Override
     int run() throws CtlException {
-        if (clusters.isEmpty() && !links().knowsCluster()) {
-            terminal().complain("Listing members: No cluster names were provided");
+        if (clusters.isEmpty() && !connector().hasDefaultCluster()) {
+            terminal().printError("Listing members: No cluster names were provided");
             return 0;
         }
         repeat.run(terminal(), () -> {
             if (timestamp) {
-                terminal().say(terminal().now());
+                terminal().println(terminal().now());
             }
             for (Optional<String> name : names(clusters)) {
-                terminal().say(new MemberTable(cluster(name).state()).list(format, extended));
+                terminal().println(new MemberTable(cluster(name).state()).list(format, extended));
             }
         });
         return 0;
     }
 
-    /** None named means the usual one. */
+    /** Returns the clusters to list. Without arguments this is one empty name, which selects the default cluster. */
     static List<Optional<String>> names(List<String> clusters) {
         return clusters.isEmpty()
                 ? List.of(Optional.empty())

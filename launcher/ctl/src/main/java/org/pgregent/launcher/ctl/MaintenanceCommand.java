@@ -6,11 +6,18 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.LoopWait;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Sets or clears the pause, at the first member that can be reached. */
+/** Turns maintenance mode (pause) on or off through the first reachable member. */
 abstract class MaintenanceCommand extends CtlCommand {
 
     private final boolean pause;
@@ -18,7 +25,7 @@ abstract class MaintenanceCommand extends CtlCommand {
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
 
-    @Option(names = "--wait", description = "Return when every member has taken notice.")
+    @Option(names = "--wait", description = "Wait until all members have applied the change.")
     private boolean wait;
 
     MaintenanceCommand(boolean pause) {
@@ -34,47 +41,52 @@ abstract class MaintenanceCommand extends CtlCommand {
         }
         Map<String, Object> change = new HashMap<>();
         change.put("pause", pause ? true : null);
-        Answer answer = first(state, change);
+        Answer answer = patchFirstReachable(state, change);
         if (!answer.isOk()) {
-            terminal().say("Failed: " + (pause ? "pause" : "resume") + " cluster management " + answer.words());
+            terminal().println("Failed: " + (pause ? "pause" : "resume") + " cluster management " + answer.describe());
             return 0;
         }
         if (wait) {
             terminal()
-                    .say("'" + (pause ? "pause" : "resume")
+                    .println("'" + (pause ? "pause" : "resume")
                             + "' request sent, waiting until it is recognized by all nodes");
-            awaitNotice(cluster);
+            awaitPauseState(cluster);
         }
-        terminal().say("Success: cluster management is " + (pause ? "paused" : "resumed"));
+        terminal().println("Success: cluster management is " + (pause ? "paused" : "resumed"));
         return 0;
     }
 
-    private Answer first(ClusterState state, Map<String, Object> change) throws CtlException {
+    private Answer patchFirstReachable(ClusterState state, Map<String, Object> change) throws CtlException {
         for (Member member : state.leaderFirst()) {
             if (member.api().isPresent()) {
                 try {
-                    return links().api()
-                            .send("PATCH", member.api().get() + "/config", Optional.of(change), MemberApi.QUICK);
+                    return connector()
+                            .api()
+                            .send(
+                                    "PATCH",
+                                    member.api().get() + "/config",
+                                    Optional.of(change),
+                                    MemberApi.SHORT_TIMEOUT);
                 } catch (IOException e) {
-                    terminal().complain("Member " + member.name() + " is not accessible: " + Reasons.of(e));
+                    terminal().printError("Member " + member.name() + " is not accessible: " + FailureMessages.of(e));
                 }
             }
         }
         throw new CtlException("Can not find accessible cluster member");
     }
 
-    /** A member looks at the configuration once a loop; who is not there any more never will. */
-    private void awaitNotice(Cluster cluster) throws CtlException {
+    /** Waits until all members report the new pause state, for at most one HA cycle (loop_wait + 1 s). */
+    private void awaitPauseState(Cluster cluster) throws CtlException {
         long seconds = LoopWait.of(cluster) + 1;
         long end = System.nanoTime() + Duration.ofSeconds(seconds).toNanos();
-        List<String> unaware = cluster.unawareOf(pause);
+        List<String> unaware = cluster.membersUnawareOfPause(pause);
         while (!unaware.isEmpty() && System.nanoTime() - end < 0) {
-            terminal().pause(Duration.ofMillis(250));
-            unaware = cluster.unawareOf(pause);
+            terminal().sleep(Duration.ofMillis(250));
+            unaware = cluster.membersUnawareOfPause(pause);
         }
         if (!unaware.isEmpty()) {
             terminal()
-                    .complain(String.join(", ", unaware) + " members didn't recognized pause state after " + seconds
+                    .printError(String.join(", ", unaware) + " members didn't recognized pause state after " + seconds
                             + " seconds");
         }
     }

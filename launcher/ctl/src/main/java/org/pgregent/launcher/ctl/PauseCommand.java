@@ -2,14 +2,13 @@ package org.pgregent.launcher.ctl;
 
 import picocli.CommandLine.Command;
 
-/** Hands off. */
 @Command(
         name = "pause",
         description = {
-            "Tell the agents to keep their hands off PostgreSQL: nothing is started, stopped or promoted by itself until resume.",
+            "Enter maintenance mode: until resume, the agents do not start, stop or promote PostgreSQL automatically.",
             "",
-            "The leader keeps its key, and a switchover to a named candidate still works. When PostgreSQL of the leader dies,"
-                    + " no other node takes over."
+            "The leader keeps the leader key, and a switchover to a named candidate still works. If the primary crashes,"
+                    + " there is no automatic failover."
         },
         footer = {"", "  regentctl pause --wait && apt-get upgrade && regentctl resume --wait"})
 final class PauseCommand extends MaintenanceCommand {

@@ -4,9 +4,10 @@ import java.util.HashMap;
 import java.util.Map;
 import picocli.CommandLine.Command;
 
-/** The cluster stands on its own. */
-@Command(name = "promote-cluster", description = "Promote a standby cluster: its leader takes writes from then on.")
-final class PromoteClusterCommand extends StandbyCommand {
+@Command(
+        name = "promote-cluster",
+        description = "Promote a standby cluster: its standby leader becomes a primary and accepts writes.")
+final class PromoteClusterCommand extends StandbyClusterCommand {
 
     PromoteClusterCommand() {
         super("promote", "promotion", "leader");

@@ -5,18 +5,24 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.pgregent.launcher.config.ClientConfig;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberLookup;
+import org.pgregent.launcher.ctl.client.Roles;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.Listing;
+import org.pgregent.launcher.ctl.console.RepeatOptions;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** SQL for a member. */
 @Command(
         name = "query",
         description = {
-            "Run SQL on a member's PostgreSQL: the leader's unless told otherwise.",
+            "Run SQL on a member, by default the leader.",
             "",
-            "Without --username it connects as the superuser of the configuration, or as you."
+            "Without --username, connects as the superuser in the configuration file, or else as the operating system user."
         },
         footer = {
             "",
@@ -28,22 +34,22 @@ final class QueryCommand extends CtlCommand {
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
 
-    @Option(names = "--format", paramLabel = "FORMAT", description = "${COMPLETION-CANDIDATES}")
+    @Option(names = "--format", paramLabel = "FORMAT", description = "The output format: ${COMPLETION-CANDIDATES}")
     private Format format = Format.tsv;
 
     @Option(
             names = {"-f", "--file"},
             paramLabel = "FILE",
-            description = "The SQL is in this file; - is the standard input.")
+            description = "Read the SQL from this file; - means standard input.")
     private Optional<String> file = Optional.empty();
 
     @Option(
             names = {"-c", "--command"},
             paramLabel = "SQL",
-            description = "The SQL.")
+            description = "The SQL to run.")
     private Optional<String> command = Optional.empty();
 
-    @Option(names = "--password", description = "Ask for the password.")
+    @Option(names = "--password", description = "Prompt for the password.")
     private boolean askPassword;
 
     @Option(
@@ -61,20 +67,23 @@ final class QueryCommand extends CtlCommand {
     @Option(
             names = {"-r", "--role"},
             paramLabel = "ROLE",
-            description = "On a member with this role: ${COMPLETION-CANDIDATES}")
+            description = "Run on a member with this role: ${COMPLETION-CANDIDATES}")
     private Optional<Roles> role = Optional.empty();
 
     @Option(
             names = {"-m", "--member"},
             paramLabel = "MEMBER",
-            description = "On this member.")
+            description = "Run on the member with this name.")
     private Optional<String> member = Optional.empty();
 
-    @Option(names = "--delimiter", paramLabel = "TEXT", description = "Between the columns of tsv; a tab by default.")
+    @Option(
+            names = "--delimiter",
+            paramLabel = "TEXT",
+            description = "The column separator for the tsv format; a tab by default.")
     private String delimiter = "\t";
 
     @Mixin
-    private Repeat repeat = new Repeat();
+    private RepeatOptions repeat = new RepeatOptions();
 
     @Override
     int run() throws CtlException {
@@ -88,21 +97,21 @@ final class QueryCommand extends CtlCommand {
             throw new CtlException("You need to specify either --command or --file");
         }
         String sql = command.isPresent() ? command.get() : text(file.get());
-        Login login = login();
+        Credentials login = credentials();
         repeat.run(terminal(), () -> {
-            Optional<Member> chosen = Choice.one(cluster(name).state(), role, member);
+            Optional<Member> chosen = MemberLookup.find(cluster(name).state(), role, member);
             Listing answer = chosen.isPresent()
-                    ? new Sql(terminal(), login, database).run(chosen.get(), role, sql)
-                    : Sql.trouble(terminal(), "No connection" + wanted() + " is available");
+                    ? new QueryRunner(terminal(), login, database).run(chosen.get(), role, sql)
+                    : QueryRunner.errorRow(terminal(), "No connection" + describeTarget() + " is available");
             String text = format == Format.tsv ? answer.tsv(delimiter) : answer.text(format, Optional.empty());
             if (!text.isEmpty()) {
-                terminal().say(text);
+                terminal().println(text);
             }
         });
         return 0;
     }
 
-    private String wanted() {
+    private String describeTarget() {
         return member.map(each -> " to member " + each)
                 .or(() -> role.map(each -> " to role '" + each + "'"))
                 .orElse("");
@@ -110,7 +119,7 @@ final class QueryCommand extends CtlCommand {
 
     private String text(String source) throws CtlException {
         if (source.equals("-")) {
-            return terminal().rest();
+            return terminal().readRemaining();
         }
         try {
             return Files.readString(Path.of(source));
@@ -120,23 +129,22 @@ final class QueryCommand extends CtlCommand {
         }
     }
 
-    /** @param password empty: PGPASSWORD or ~/.pgpass, which the driver reads itself */
-    record Login(String user, Optional<String> password) {
-        /** Without the password. */
+    /** The login for a query. Without a password, the JDBC driver looks for one, for example in ~/.pgpass. */
+    record Credentials(String user, Optional<String> password) {
         @Override
         public String toString() {
             return user;
         }
     }
 
-    private Login login() throws CtlException {
-        ClientConfig config = links().config();
+    private Credentials credentials() throws CtlException {
+        ClientConfig config = connector().config();
         String superuser = "postgresql.authentication.superuser.";
         Optional<String> configured = config.text(superuser + "username");
         String user = username.or(() -> configured).orElse(System.getProperty("user.name", "postgres"));
         Optional<String> password = askPassword
                 ? Optional.of(terminal().password("Password"))
                 : configured.filter(user::equals).flatMap(same -> config.text(superuser + "password"));
-        return new Login(user, password);
+        return new Credentials(user, password);
     }
 }

@@ -8,51 +8,57 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Roles;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** A replica from scratch. */
 @Command(
         name = "reinit",
         description = {
-            "Throw a replica's data away and copy it anew from another member. The leader is never touched.",
+            "Discard a standby's data directory and clone it again from another member. The leader is never reinitialized.",
             "",
-            "For a replica that cannot follow any more: its timeline stays behind, or list shows start failed."
+            "Use this if a standby can no longer replicate: it stays on an older timeline, or its state is 'start failed'."
         },
         footer = {"", "  regentctl reinit main node3 --wait"})
 final class ReinitCommand extends CtlCommand {
 
-    private static final Duration LOOK = Duration.ofSeconds(2);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
 
     @Parameters(index = "0", paramLabel = "CLUSTER", description = "The cluster's name.")
     private String name;
 
-    @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "Which replicas.")
+    @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "The standbys to reinitialize.")
     private List<String> members = new ArrayList<>();
 
     @Option(names = "--force", description = "Do not ask for confirmation, and cancel the member's running task.")
     private boolean force;
 
-    @Option(names = "--from-leader", description = "Copy from the leader, whatever else is configured.")
+    @Option(names = "--from-leader", description = "Clone from the leader, even if another source is configured.")
     private boolean fromLeader;
 
-    @Option(names = "--wait", description = "Return when the copies are made.")
+    @Option(names = "--wait", description = "Wait until the reinitialization has completed.")
     private boolean wait;
 
     @Override
     int run() throws CtlException {
-        ClusterState state = Selection.shown(terminal(), cluster(Optional.of(name)), name);
+        ClusterState state = MemberSelection.showCluster(terminal(), cluster(Optional.of(name)), name);
         List<Member> replicas =
-                state.members().stream().filter(Roles.replica::covers).toList();
+                state.members().stream().filter(Roles.replica::matches).toList();
         List<Member> chosen = chosen(replicas);
         if (chosen.isEmpty()) {
             return 0;
         }
         if (!force
                 && !terminal()
-                        .confirm("Are you sure you want to reinitialize members " + Selection.names(chosen) + "?")) {
+                        .confirm("Are you sure you want to reinitialize members " + MemberSelection.names(chosen)
+                                + "?")) {
             throw new CtlException("Aborted reinitialize");
         }
         int exit = 0;
@@ -63,7 +69,9 @@ final class ReinitCommand extends CtlCommand {
                     started.add(member);
                 }
             } catch (IOException e) {
-                terminal().complain("Error: no answer from member " + member.name() + " (" + Reasons.of(e) + ")");
+                terminal()
+                        .printError(
+                                "Error: no answer from member " + member.name() + " (" + FailureMessages.of(e) + ")");
                 exit = 1;
             }
         }
@@ -73,7 +81,7 @@ final class ReinitCommand extends CtlCommand {
         return exit;
     }
 
-    /** Without names one is asked for; a script that names none means none. */
+    /** Returns the standbys to reinitialize. If none is named, prompts for one unless --force is given. */
     private List<Member> chosen(List<Member> replicas) throws CtlException {
         if (!members.isEmpty()) {
             List<Member> named = replicas.stream()
@@ -88,62 +96,66 @@ final class ReinitCommand extends CtlCommand {
             return List.of();
         }
         String typed = terminal()
-                .ask("Which member do you want to reinitialize [" + Selection.names(replicas) + "]?", Optional.of(""));
+                .prompt(
+                        "Which member do you want to reinitialize [" + MemberSelection.names(replicas) + "]?",
+                        Optional.of(""));
         return List.of(replicas.stream()
                 .filter(member -> member.name().equals(typed))
                 .findFirst()
                 .orElseThrow(() -> new CtlException(typed + " is not a member of cluster")));
     }
 
-    /** True if the member has begun. */
     private boolean reinitialize(Member member) throws IOException, CtlException {
-        Answer answer = order(member, force);
+        Answer answer = sendRequest(member, force);
         if (!answer.isOk()
                 && !force
                 && answer.body().endsWith(" already in progress")
                 && terminal().confirm("Do you want to cancel it and reinitialize anyway?")) {
-            answer = order(member, true);
+            answer = sendRequest(member, true);
         }
         return answer.isOk();
     }
 
-    private Answer order(Member member, boolean now) throws IOException, CtlException {
+    private Answer sendRequest(Member member, boolean now) throws IOException, CtlException {
         Map<String, Object> body = new LinkedHashMap<>();
         body.put("force", now);
         body.put("from_leader", fromLeader);
-        Answer answer = links().api()
-                .send("POST", Selection.api(member) + "/reinitialize", Optional.of(body), MemberApi.PATIENT);
+        Answer answer = connector()
+                .api()
+                .send("POST", MemberSelection.api(member) + "/reinitialize", Optional.of(body), MemberApi.LONG_TIMEOUT);
         terminal()
-                .say(
+                .println(
                         answer.isOk()
                                 ? "Success: reinitialize for member " + member.name()
-                                : "Failed: reinitialize for member " + member.name() + ", " + answer.words());
+                                : "Failed: reinitialize for member " + member.name() + ", " + answer.describe());
         return answer;
     }
 
-    /** Until none of them is being copied any more; whether it follows then is for list to tell. */
+    /** Waits until all these members have finished cloning. It does not check that they stream afterwards. */
     private void await(List<Member> started) throws CtlException {
         List<Member> waiting = new ArrayList<>(started);
-        terminal().say("Waiting for reinitialize to complete on: " + Selection.names(waiting));
+        terminal().println("Waiting for reinitialize to complete on: " + MemberSelection.names(waiting));
         while (!waiting.isEmpty()) {
-            terminal().pause(LOOK);
+            terminal().sleep(POLL_INTERVAL);
             for (Member member : List.copyOf(waiting)) {
                 if (isDone(member)) {
-                    terminal().say("Reinitialize is completed on: " + member.name());
+                    terminal().println("Reinitialize is completed on: " + member.name());
                     waiting.remove(member);
                     if (!waiting.isEmpty()) {
-                        terminal().say("Waiting for reinitialize to complete on: " + Selection.names(waiting));
+                        terminal()
+                                .println("Waiting for reinitialize to complete on: " + MemberSelection.names(waiting));
                     }
                 }
             }
         }
     }
 
-    /** A member that does not answer may still be reinitializing. */
+    /** Returns false for an unreachable member, because it may still be reinitializing. */
     private boolean isDone(Member member) throws CtlException {
         try {
-            return Json.object(links().api()
-                            .get(Selection.api(member) + "/patroni")
+            return Json.object(connector()
+                            .api()
+                            .get(MemberSelection.api(member) + "/patroni")
                             .body())
                     .filter(status -> !"creating replica".equals(status.get("state")))
                     .isPresent();

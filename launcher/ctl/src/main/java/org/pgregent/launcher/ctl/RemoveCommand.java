@@ -1,17 +1,22 @@
 package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.MemberTable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Forgets a cluster. */
 @Command(
         name = "remove",
         description = {
-            "Remove all that the store knows of a cluster. Data folders stay as they are.",
+            "Delete all of a cluster's keys from the DCS. The data directories are not changed.",
             "",
-            "Stop its agents first. Those that still run lose their leader at once, and the next one to start may make a new"
+            "Stop the agents first. Otherwise the cluster loses its leader immediately, and the next agent to start may bootstrap a new"
                     + " cluster under this name."
         })
 final class RemoveCommand extends CtlCommand {
@@ -24,29 +29,29 @@ final class RemoveCommand extends CtlCommand {
     @Option(
             names = {"-f", "--format"},
             paramLabel = "FORMAT",
-            description = "${COMPLETION-CANDIDATES}")
+            description = "The output format: ${COMPLETION-CANDIDATES}")
     private Format format = Format.pretty;
 
-    /** There is no --force, so that no script removes a cluster by a slip. */
+    /** This command has no --force option, so that a script cannot remove a cluster by accident. */
     @Override
     int run() throws CtlException {
         Cluster cluster = cluster(Optional.of(name));
         ClusterState state = cluster.state();
-        terminal().say(new MemberTable(state).list(format, false));
+        terminal().println(new MemberTable(state).list(format, false));
         if (!terminal()
-                .ask("Please confirm the cluster name to remove", Optional.empty())
+                .prompt("Please confirm the cluster name to remove", Optional.empty())
                 .equals(name)) {
             throw new CtlException("Cluster names specified do not match");
         }
         String warning =
                 "You are about to remove all information in DCS for " + name + ", please type: \"" + AWARE + "\"";
-        if (!terminal().ask(warning, Optional.empty()).equals(AWARE)) {
+        if (!terminal().prompt(warning, Optional.empty()).equals(AWARE)) {
             throw new CtlException("You did not exactly type \"" + AWARE + "\"");
         }
         Optional<String> leader = state.leader().map(Member::name);
         if (leader.isPresent()
                 && !terminal()
-                        .ask(
+                        .prompt(
                                 "This cluster currently is healthy. Please specify the leader name to continue",
                                 Optional.empty())
                         .equals(leader.get())) {

@@ -7,23 +7,29 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.ScheduledTime;
-import org.pgregent.launcher.ctl.MemberApi.Answer;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.console.ScheduleParser;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** PostgreSQL anew, by its agent. */
 @Command(
         name = "restart",
         description = {
-            "Restart PostgreSQL on members, one after the other, now or at a time. The agents stay, and no other node takes over.",
+            "Restart PostgreSQL on one member after another, now or at a scheduled time. The agents keep running, and no failover occurs.",
             "",
-            "The leader's restart keeps writes waiting: to restart everything, do the replicas, switch over, and do the last one."
+            "Restarting the primary interrupts writes. To restart all members, restart the standbys, switch over, and then restart the former primary."
         },
         footer = {
             "",
             "  regentctl restart main --pending                 only members with a pending restart",
-            "  regentctl restart main -r replica --force        all replicas, for scripts",
+            "  regentctl restart main -r replica --force        all standbys, without confirmation",
             "  regentctl restart main node1 --scheduled 2030-01-31T03:00"
         })
 final class RestartCommand extends CtlCommand {
@@ -31,37 +37,37 @@ final class RestartCommand extends CtlCommand {
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
 
     @Mixin
-    private Selection selection = new Selection();
+    private MemberSelection selection = new MemberSelection();
 
-    @Option(names = "--any", description = "Only one of them, whichever.")
+    @Option(names = "--any", description = "Restart only one of the selected members.")
     private boolean any;
 
     @Option(
             names = "--scheduled",
             paramLabel = "TIME",
-            description = "When, as in 2030-01-31T03:00; without a zone, in this machine's.")
+            description = "The time of the restart, such as 2030-01-31T03:00; local time unless a zone is given.")
     private Optional<String> scheduled = Optional.empty();
 
     @Option(
             names = "--pg-version",
             paramLabel = "VERSION",
-            description = "Only where PostgreSQL is older than this, such as 15.13.")
+            description = "Restart only members whose PostgreSQL is older than this version, such as 15.13.")
     private Optional<String> version = Optional.empty();
 
-    @Option(names = "--pending", description = "Only where a changed parameter waits for a restart.")
+    @Option(names = "--pending", description = "Restart only members with a parameter change that requires a restart.")
     private boolean pending;
 
     @Option(
             names = "--timeout",
             paramLabel = "SECONDS",
-            description = "When a leader is not back by then, another may take over.")
+            description = "Allow a failover if restarting the primary takes longer than this.")
     private Optional<String> timeout = Optional.empty();
 
     @Override
     int run() throws CtlException {
         Cluster cluster = cluster(Optional.of(selection.cluster));
-        ClusterState state = Selection.shown(terminal(), cluster, selection.cluster);
-        List<Member> chosen = selection.of(state);
+        ClusterState state = MemberSelection.showCluster(terminal(), cluster, selection.cluster);
+        List<Member> chosen = selection.select(state);
         chosen = any ? chosen.subList(0, 1) : chosen;
         Optional<ScheduledTime> at = time();
         if (pending && at.isEmpty()) {
@@ -69,7 +75,7 @@ final class RestartCommand extends CtlCommand {
                     .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
                     .toList();
             if (chosen.isEmpty() && !selection.force) {
-                terminal().say("No change waits for a restart on these members.");
+                terminal().println("None of the selected members has a pending restart.");
                 return 0;
             }
         }
@@ -86,11 +92,11 @@ final class RestartCommand extends CtlCommand {
     }
 
     private Optional<ScheduledTime> time() throws CtlException {
-        String question = "When should the restart take place (e.g. " + Times.example(terminal()) + ") ";
-        return Times.parse(
+        String question = "When should the restart take place (e.g. " + ScheduleParser.example(terminal()) + ") ";
+        return ScheduleParser.parse(
                 scheduled.isPresent() || selection.force
                         ? scheduled.orElse("now")
-                        : terminal().ask(question, Optional.of("now")),
+                        : terminal().prompt(question, Optional.of("now")),
                 terminal());
     }
 
@@ -98,7 +104,7 @@ final class RestartCommand extends CtlCommand {
         if (selection.force) {
             return;
         }
-        String names = Selection.names(chosen);
+        String names = MemberSelection.names(chosen);
         String question = at.isEmpty()
                 ? "Are you sure you want to restart members " + names + "?"
                 : pending
@@ -119,7 +125,9 @@ final class RestartCommand extends CtlCommand {
         String older = version.isPresent() || selection.force
                 ? version.orElse("")
                 : terminal()
-                        .ask("Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) ", Optional.of(""));
+                        .prompt(
+                                "Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) ",
+                                Optional.of(""));
         if (!older.isEmpty()) {
             if (!VERSION.matcher(older).matches()) {
                 throw new CtlException("Invalid PostgreSQL version: " + older);
@@ -131,28 +139,28 @@ final class RestartCommand extends CtlCommand {
         return body;
     }
 
-    /** Returns 1 if no member answered, so that a script does not take it for done. */
+    /** Restarts one member and returns the exit code: 1 if it did not answer, so that scripts do not assume success. */
     private int restart(Member member, Map<String, Object> body, boolean later) throws CtlException {
         String name = member.name();
-        String url = Selection.api(member) + "/restart";
+        String url = MemberSelection.api(member) + "/restart";
         try {
             if (later && selection.force && !member.map("scheduled_restart").isEmpty()) {
-                links().api().send("DELETE", url, Optional.empty(), MemberApi.QUICK);
+                connector().api().send("DELETE", url, Optional.empty(), MemberApi.SHORT_TIMEOUT);
             }
-            Answer answer = links().api().send("POST", url, Optional.of(body), MemberApi.PATIENT);
+            Answer answer = connector().api().send("POST", url, Optional.of(body), MemberApi.LONG_TIMEOUT);
             terminal()
-                    .say(
+                    .println(
                             switch (answer.status()) {
                                 case 200 -> "Success: restart on member " + name;
                                 case 202 -> "Success: restart scheduled on member " + name;
                                 case 409 -> "Failed: another restart is already scheduled on member " + name;
-                                default -> "Failed: restart for member " + name + ", " + answer.words();
+                                default -> "Failed: restart for member " + name + ", " + answer.describe();
                             });
             return 0;
         } catch (IOException e) {
             terminal()
-                    .complain("Error: no answer from member " + name + " (" + Reasons.of(e)
-                            + "): look with list whether it was restarted");
+                    .printError("Error: no answer from member " + name + " (" + FailureMessages.of(e)
+                            + "): check with 'regentctl list' whether it was restarted");
             return 1;
         }
     }

@@ -2,13 +2,12 @@ package org.pgregent.launcher.ctl;
 
 import picocli.CommandLine.Command;
 
-/** Ends a pause. */
 @Command(
         name = "resume",
-        description = "End a pause: the agents look after PostgreSQL again.",
+        description = "Leave maintenance mode: the agents manage PostgreSQL again.",
         footer = {
             "",
-            "Look at the cluster before: a member that was stopped by hand is started, one that diverged is rewound."
+            "Check the cluster first: a manually stopped server will be started, and a diverged server will be rewound."
         })
 final class ResumeCommand extends MaintenanceCommand {
 

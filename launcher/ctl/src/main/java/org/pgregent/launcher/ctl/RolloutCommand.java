@@ -4,19 +4,22 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.rollout.KubectlStatefulSet;
+import org.pgregent.launcher.ctl.rollout.Rollout;
+import org.pgregent.launcher.ctl.rollout.StatefulSet;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Updates the pods of a StatefulSet. */
 @Command(
         name = "rollout",
         description = {
-            "In Kubernetes: replace the pods that are older than their StatefulSet's template. First the replicas, one at a time;"
-                    + " then a switchover; then the former primary.",
+            "Replace the outdated pods of a Kubernetes StatefulSet: first the standbys, one at a time,"
+                    + " and then, after a switchover, the former primary.",
             "",
-            "It runs kubectl with your rights, and needs no route to the pods. The StatefulSet must have the updateStrategy"
-                    + " OnDelete. After an interruption, run it again."
+            "The command runs kubectl with your credentials and needs no network route to the pods. The StatefulSet must have the updateStrategy"
+                    + " OnDelete. If the command is interrupted, run it again."
         },
         footer = {"", "  kubectl apply -f examples/kubernetes/ && regentctl rollout pg"})
 final class RolloutCommand extends CtlCommand {
@@ -27,13 +30,13 @@ final class RolloutCommand extends CtlCommand {
     @Option(
             names = {"-n", "--namespace"},
             paramLabel = "NAME",
-            description = "Its namespace; by default kubectl's.")
+            description = "The StatefulSet's namespace; by default kubectl's current namespace.")
     private Optional<String> namespace = Optional.empty();
 
     @Option(
             names = "--context",
             paramLabel = "NAME",
-            description = "The context of kubectl; by default the current one.")
+            description = "The kubectl context; by default the current context.")
     private Optional<String> context = Optional.empty();
 
     @Option(
@@ -42,7 +45,7 @@ final class RolloutCommand extends CtlCommand {
             description = "How long to wait for each step; 900 by default.")
     private int timeout = 900;
 
-    @Option(names = "--force", description = "Ask nothing.")
+    @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
     @Override

@@ -1,14 +1,15 @@
 package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Yamls;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** The configuration all members share. */
 @Command(
         name = "show-config",
-        description = "Print the configuration that all members share. A member's own file is not part of it.",
-        footer = {"", "  regentctl edit-config          changes it"})
+        description = "Print the cluster's dynamic configuration. Local configuration files are not included.",
+        footer = {"", "  regentctl edit-config          changes the dynamic configuration"})
 final class ShowConfigCommand extends CtlCommand {
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
@@ -16,7 +17,7 @@ final class ShowConfigCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        cluster(cluster).config().ifPresent(config -> terminal().say(Yamls.block(config.document())));
+        cluster(cluster).config().ifPresent(config -> terminal().println(Yamls.block(config.document())));
         return 0;
     }
 }

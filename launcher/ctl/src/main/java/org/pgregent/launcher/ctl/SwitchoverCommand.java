@@ -1,25 +1,25 @@
 package org.pgregent.launcher.ctl;
 
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The leader hands over. */
 @Command(
         name = "switchover",
         description = {
-            "Make another member the leader while the present one is well. It stops taking writes, waits until the next one has"
-                    + " everything, and then follows it: nothing is lost, and writes wait for a moment.",
+            "Move the leader role from a healthy primary to a standby. The primary stops accepting writes, waits until the candidate has"
+                    + " all WAL, and becomes its standby. No data is lost, and writes are interrupted briefly.",
             "",
-            "Where the leader is gone, use failover."
+            "If the cluster has no leader, use failover."
         },
         footer = {
             "",
-            "  regentctl switchover                                       asks for everything",
-            "  regentctl switchover --candidate node2 --force             at once, for scripts",
+            "  regentctl switchover                                       prompt for all options",
+            "  regentctl switchover --candidate node2 --force             immediately, without prompts",
             "  regentctl switchover --candidate node2 --scheduled 2030-01-31T03:00",
-            "  regentctl flush main switchover                            calls a scheduled one off"
+            "  regentctl flush main switchover                            cancel a scheduled switchover"
         })
 final class SwitchoverCommand extends CtlCommand {
 
@@ -29,28 +29,28 @@ final class SwitchoverCommand extends CtlCommand {
     @Option(
             names = {"--leader", "--primary"},
             paramLabel = "MEMBER",
-            description = "The present leader: a safeguard against doing it twice.")
+            description = "The expected current leader; guards against switching over twice.")
     private Optional<String> leader = Optional.empty();
 
     @Option(
             names = "--candidate",
             paramLabel = "MEMBER",
-            description = "The next leader; by default any eligible member.")
+            description = "The member to promote; by default any eligible member.")
     private Optional<String> candidate = Optional.empty();
 
     @Option(
             names = "--scheduled",
             paramLabel = "TIME",
-            description = "When, as in 2030-01-31T03:00; without a zone, in this machine's.")
+            description = "The time of the switchover, such as 2030-01-31T03:00; local time unless a zone is given.")
     private Optional<String> scheduled = Optional.empty();
 
-    @Option(names = "--force", description = "Ask nothing.")
+    @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
     @Override
     int run() throws CtlException {
-        var wish = new HandoverDialog.Wish("switchover", leader, candidate, scheduled, force);
-        new HandoverDialog(terminal(), links().api(), cluster(cluster), wish).hold();
+        var options = new HandoverDialog.HandoverOptions("switchover", leader, candidate, scheduled, force);
+        new HandoverDialog(terminal(), connector().api(), cluster(cluster), options).run();
         return 0;
     }
 }

@@ -3,32 +3,35 @@ package org.pgregent.launcher.ctl;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.MemberTable;
+import org.pgregent.launcher.ctl.console.RepeatOptions;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
-/** The members as a tree. */
 @Command(
         name = "topology",
-        description = "Show the members of a cluster as a tree: each below the one it streams from.",
-        footer = {"", "  regentctl topology -W          again every two seconds, to watch a switchover"})
+        description =
+                "Show the members of a cluster as a tree, with each standby below the member that it streams from.",
+        footer = {"", "  regentctl topology -W          refresh every 2 seconds, for example to watch a switchover"})
 final class TopologyCommand extends CtlCommand {
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..*", description = CLUSTER)
     private List<String> clusters = new ArrayList<>();
 
     @Mixin
-    private Repeat repeat = new Repeat();
+    private RepeatOptions repeat = new RepeatOptions();
 
     @Override
     int run() throws CtlException {
-        if (clusters.isEmpty() && !links().knowsCluster()) {
-            terminal().complain("Listing members: No cluster names were provided");
+        if (clusters.isEmpty() && !connector().hasDefaultCluster()) {
+            terminal().printError("Listing members: No cluster names were provided");
             return 0;
         }
         repeat.run(terminal(), () -> {
             for (Optional<String> name : ListCommand.names(clusters)) {
-                terminal().say(new MemberTable(cluster(name).state()).tree());
+                terminal().println(new MemberTable(cluster(name).state()).tree());
             }
         });
         return 0;

@@ -6,31 +6,34 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** What runs where. */
 @Command(
         name = "version",
-        description = "Print this command's version; with a cluster, also those of its agents and their PostgreSQL.")
+        description =
+                "Print the version of regentctl. Given a cluster name, also print each member's agent and PostgreSQL versions.")
 final class VersionCommand extends CtlCommand {
 
     @Parameters(index = "0", paramLabel = "CLUSTER", arity = "0..1", description = "The cluster's name.")
     private Optional<String> cluster = Optional.empty();
 
-    @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "Only these.")
+    @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "Query only these members.")
     private List<String> members = new ArrayList<>();
 
     @Override
     int run() throws CtlException {
-        terminal().say(CtlMain.OwnVersion.line());
+        terminal().println(CtlMain.OwnVersion.line());
         if (cluster.isEmpty()) {
             return 0;
         }
-        terminal().say("");
+        terminal().println("");
         for (Member member : cluster(cluster).state().members()) {
             if (member.api().isPresent() && (members.isEmpty() || members.contains(member.name()))) {
-                terminal().say(member.name() + ": " + version(member.api().get()));
+                terminal().println(member.name() + ": " + version(member.api().get()));
             }
         }
         return 0;
@@ -39,18 +42,18 @@ final class VersionCommand extends CtlCommand {
     private String version(String api) throws CtlException {
         try {
             Map<String, Object> status =
-                    Json.object(links().api().get(api + "/patroni").body()).orElse(Map.of());
+                    Json.object(connector().api().get(api + "/patroni").body()).orElse(Map.of());
             Object agent = status.get("patroni") instanceof Map<?, ?> about ? about.get("version") : null;
             return "Patroni " + agent
                     + (status.get("server_version") instanceof Number number
                             ? " PostgreSQL " + postgres(number.longValue())
                             : "");
         } catch (IOException e) {
-            return "failed to get version: " + Reasons.of(e);
+            return "failed to get version: " + FailureMessages.of(e);
         }
     }
 
-    /** Since 10 there are two parts. */
+    /** Formats a server_version_num. Versions have two parts since PostgreSQL 10, and three before. */
     static String postgres(long number) {
         return number >= 100_000
                 ? number / 10_000 + "." + number % 10_000

@@ -6,27 +6,31 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.AnsiColors;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.MemberTable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The cluster, live. */
 @Command(
         name = "watch",
         description = {
-            "Show the members live, and below them what has changed since the watch began: who led, who came and went.",
+            "Show the member table continuously, followed by recent changes of role, state and membership.",
             "",
-            "On a terminal the table stays in its place and has colours: green leads, red is not well, yellow waits for a"
-                    + " restart. Elsewhere only changes are printed, one a line."
+            "On a terminal, the table is redrawn in color: green for the leader, red for an unhealthy member, yellow for a pending"
+                    + " restart. Otherwise the table is printed once, followed by one line per change."
         },
         footer = {
             "",
-            "  regentctl watch                          until Ctrl-C",
+            "  regentctl watch                          run until Ctrl-C",
             "  regentctl watch --looks 60 >> changes.log"
         })
 final class WatchCommand extends CtlCommand {
 
-    private static final int KEPT = 10;
+    private static final int MAX_CHANGES = 10;
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
@@ -34,8 +38,8 @@ final class WatchCommand extends CtlCommand {
     @Option(names = "--every", paramLabel = "SECONDS", description = "Seconds between updates; 1 by default.")
     private double seconds = 1;
 
-    @Option(names = "--looks", paramLabel = "N", description = "End after so many looks.")
-    private long looks = Long.MAX_VALUE;
+    @Option(names = "--looks", paramLabel = "N", description = "Exit after this number of updates.")
+    private long maxUpdates = Long.MAX_VALUE;
 
     private final Deque<String> changes = new ArrayDeque<>();
     private Map<String, String> before = Map.of();
@@ -43,19 +47,20 @@ final class WatchCommand extends CtlCommand {
     @Override
     int run() throws CtlException {
         if (seconds <= 0) {
-            throw new CtlException("--every " + seconds + " is not a valid interval: give seconds, such as 1");
+            throw new CtlException(
+                    "--every " + seconds + " is not a valid interval: specify a positive number of seconds");
         }
-        for (long look = 0; look < looks; look++) {
-            if (look > 0) {
-                terminal().pause(Duration.ofMillis(Math.round(seconds * 1000)));
+        for (long count = 0; count < maxUpdates; count++) {
+            if (count > 0) {
+                terminal().sleep(Duration.ofMillis(Math.round(seconds * 1000)));
             }
-            look(look == 0);
+            update(count == 0);
         }
         return 0;
     }
 
-    /** The first one has to succeed; later the cluster may be in the very trouble one wants to see. */
-    private void look(boolean first) throws CtlException {
+    /** Refreshes the display. Only the first refresh throws on failure; later ones show the error and continue. */
+    private void update(boolean first) throws CtlException {
         String table;
         try {
             ClusterState state = cluster(name).state();
@@ -69,13 +74,13 @@ final class WatchCommand extends CtlCommand {
             }
             table = silent.getMessage();
         }
-        if (terminal().isLive()) {
+        if (terminal().isInteractive()) {
             terminal().clear();
-            terminal().say(terminal().now());
-            terminal().say(Paint.members(table));
-            changes.forEach(terminal()::say);
+            terminal().println(terminal().now());
+            terminal().println(AnsiColors.members(table));
+            changes.forEach(terminal()::println);
         } else if (first) {
-            terminal().say(table);
+            terminal().println(table);
         }
     }
 
@@ -90,25 +95,25 @@ final class WatchCommand extends CtlCommand {
             before.keySet().stream()
                     .filter(member -> !now.containsKey(member))
                     .sorted()
-                    .forEach(member -> tell(member + " is gone"));
+                    .forEach(member -> recordChange(member + " left the cluster"));
             now.entrySet().stream()
                     .filter(entry -> !entry.getValue().equals(before.get(entry.getKey())))
                     .sorted(Map.Entry.comparingByKey())
-                    .forEach(entry -> tell(entry.getKey() + ": "
-                            + Optional.ofNullable(before.get(entry.getKey())).orElse("not there") + " -> "
+                    .forEach(entry -> recordChange(entry.getKey() + ": "
+                            + Optional.ofNullable(before.get(entry.getKey())).orElse("absent") + " -> "
                             + entry.getValue()));
         }
         before = now;
     }
 
-    private void tell(String change) {
+    private void recordChange(String change) {
         String line = terminal().now() + " " + change;
         changes.addLast(line);
-        if (changes.size() > KEPT) {
+        if (changes.size() > MAX_CHANGES) {
             changes.removeFirst();
         }
-        if (!terminal().isLive()) {
-            terminal().say(line);
+        if (!terminal().isInteractive()) {
+            terminal().println(line);
         }
     }
 }

@@ -13,10 +13,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A user may leave a question with Ctrl-C or Ctrl-D instead of answering. */
+/** Tests aborting a prompt with Ctrl-C or Ctrl-D. */
 class AbortTest {
 
-    private static final String QUESTION = "Password: ";
+    private static final String PROMPT = "Password: ";
 
     @ParameterizedTest
     @ValueSource(
@@ -31,10 +31,10 @@ class AbortTest {
                 "remove bench",
                 "query --password -c x"
             })
-    void theEndOfTheInputAborts(String words) throws Exception {
-        Stage stage = new Stage("07-scheduled", Map.of()).telling();
+    void endOfInputAborts(String words) throws Exception {
+        CtlFixture stage = new CtlFixture("07-scheduled", Map.of()).withClusterResponses();
         Map<String, String> before = stage.keys();
-        CtlInProcess.Ran ran = stage.run("", words.split(" "));
+        CtlInProcess.Result ran = stage.run("", words.split(" "));
         assertThat(ran.exit()).isEqualTo(1);
         assertThat(ran.stderr()).isEqualTo("Aborted!\n");
         assertThat(stage.keys()).isEqualTo(before);
@@ -44,8 +44,8 @@ class AbortTest {
     /** Runs the command as its own process and sends it SIGINT, as Ctrl-C does. */
     @Test
     void ctrlCAborts(@TempDir Path home) throws Exception {
-        // A shell that starts the tests in the background makes them ignore SIGINT, and their child processes inherit
-        // that.
+        // Use env to restore the default SIGINT handling. If a shell started the tests in the background, they ignore
+        // SIGINT, and the child process would inherit that.
         ProcessBuilder builder = new ProcessBuilder(List.of(
                 "env",
                 "--default-signal=INT",
@@ -63,8 +63,8 @@ class AbortTest {
         Process process = builder.start();
         try {
             InputStream out = process.getInputStream();
-            assertThat(new String(out.readNBytes(QUESTION.length()), StandardCharsets.UTF_8))
-                    .isEqualTo(QUESTION);
+            assertThat(new String(out.readNBytes(PROMPT.length()), StandardCharsets.UTF_8))
+                    .isEqualTo(PROMPT);
             assertThat(new ProcessBuilder("kill", "-INT", String.valueOf(process.pid()))
                             .start()
                             .waitFor())

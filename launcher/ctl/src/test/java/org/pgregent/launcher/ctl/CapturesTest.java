@@ -12,8 +12,8 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 
 /**
- * Compares the output of {@code regentctl} with that of {@code patronictl} for ten captured clusters, both through the store and
- * through a member.
+ * Compares the output of {@code regentctl} with that of {@code patronictl} for ten captured cluster states, reading the
+ * state both from the DCS and from a member's REST API.
  */
 class CapturesTest {
 
@@ -43,20 +43,24 @@ class CapturesTest {
         }
 
         /**
-         * {@code query} needs a PostgreSQL and is tested on a real one. {@code switchover} was run a moment after the keys were
-         * captured.
+         * Returns whether this captured {@code patronictl} command can be replayed from the captured DCS keys alone.
+         * That excludes {@code query}, which needs a real PostgreSQL server, and {@code switchover}, which ran after
+         * the keys were captured.
          */
-        boolean isAboutTheKeys() {
+        boolean dependsOnlyOnDcsKeys() {
             return !line.startsWith("query") && !line.startsWith("switchover");
         }
     }
 
     @TestFactory
-    Stream<DynamicTest> fromTheStore() {
+    Stream<DynamicTest> fromTheDcs() {
         return each(Optional.empty());
     }
 
-    /** Without clusters that a member does not know. */
+    /**
+     * Runs the commands with {@code --api-url}. {@code list nosuch} is skipped, because a member knows only its own
+     * cluster.
+     */
     @TestFactory
     Stream<DynamicTest> fromAnyMember() {
         return each(Optional.of("http://127.0.0.1:15502"));
@@ -64,7 +68,7 @@ class CapturesTest {
 
     private static Stream<DynamicTest> each(Optional<String> apiUrl) {
         return SITUATIONS.stream().flatMap(situation -> commands(situation).stream()
-                .filter(Command::isAboutTheKeys)
+                .filter(Command::dependsOnlyOnDcsKeys)
                 .filter(command -> apiUrl.isEmpty() || !command.line().equals("list nosuch"))
                 .map(command -> DynamicTest.dynamicTest(
                         situation + " " + command.line(), () -> compare(situation, command, apiUrl))));
@@ -72,7 +76,7 @@ class CapturesTest {
 
     private static List<Command> commands(String situation) {
         try {
-            return Stage.list("/captured/" + situation + "-ctl.json").stream()
+            return CtlFixture.list("/captured/" + situation + "-ctl.json").stream()
                     .map(item -> Command.of((Map<?, ?>) item))
                     .toList();
         } catch (IOException e) {
@@ -81,8 +85,8 @@ class CapturesTest {
     }
 
     private static void compare(String situation, Command command, Optional<String> apiUrl) throws Exception {
-        Stage stage = new Stage(situation, Map.of()).telling();
-        CtlInProcess.Ran ran = stage.run(apiUrl, "", command.line().split(" "));
+        CtlFixture stage = new CtlFixture(situation, Map.of()).withClusterResponses();
+        CtlInProcess.Result ran = stage.run(apiUrl, "", command.line().split(" "));
         assertThat(comparable(ran.stdout())).isEqualTo(comparable(command.stdout()));
         assertThat(ran.stderr()).isEqualTo(command.stderr());
         assertThat(ran.exit()).isEqualTo(command.exit());

@@ -7,28 +7,33 @@ import java.nio.charset.StandardCharsets;
 import java.time.Clock;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.launcher.ctl.client.ClusterConnector;
+import org.pgregent.launcher.ctl.console.Terminal;
 
-/** Runs {@code regentctl} in the process of the test, because starting the program takes a second or two for each command. */
+/** Runs {@code regentctl} inside the test's JVM, because starting a new process takes a second or two per command. */
 public final class CtlInProcess {
 
-    public record Ran(int exit, String stdout, String stderr) {}
+    public record Result(int exit, String stdout, String stderr) {}
 
     private CtlInProcess() {}
 
-    public static Ran run(String... arguments) {
+    public static Result run(String... arguments) {
         return run("", Map.of(), Optional.empty(), arguments);
     }
 
     /**
-     * @param input what the user types
-     * @param links replace the connections that options and configuration would open
+     * Runs a command and returns its exit code and output.
+     *
+     * @param input the text that the user types
+     * @param links connections to use instead of those that the options and the configuration specify
      */
-    static Ran run(String input, Map<String, String> environment, Optional<Links> links, String... arguments) {
+    static Result run(
+            String input, Map<String, String> environment, Optional<ClusterConnector> links, String... arguments) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Terminal terminal = new Terminal(new StringReader(input), printer(out), printer(err), false, Clock.systemUTC());
         int exit = CtlMain.run(terminal, environment, links, arguments);
-        return new Ran(exit, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
+        return new Result(exit, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }
 
     private static PrintStream printer(ByteArrayOutputStream bytes) {

@@ -16,7 +16,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.PositionalParamSpec;
 
-/** Checks that docs/ctl.md matches the commands. {@code bin/write-reference} writes it again. */
+/** Checks that docs/ctl.md matches the command definitions. {@code bin/dev/write-reference} regenerates the file. */
 class CtlReferenceTest {
 
     private static final Path FILE = Path.of("..", "..", "docs", "ctl.md");
@@ -24,24 +24,29 @@ class CtlReferenceTest {
     private static final String HEAD = """
             # regentctl
 
-            Written by `bin/write-reference` from the command itself; do not edit it by hand.
+            This page is generated from the command definitions by `bin/dev/write-reference`; do not edit it.
 
-            `bin/regentctl` (or `java -jar pgregent.jar ctl`) looks at clusters and tells their agents what to do. It is made to take
-            the place of `patronictl`: commands, options, tables, questions, messages and exit codes are the same, and it speaks to
-            Patroni's agents as well as to ours. `explain`, `watch` and `check` are its own.
+            `bin/regentctl` (or `java -jar pgregent.jar ctl`) shows the state of a cluster and sends requests to its
+            agents. It replaces `patronictl`: it has the same commands, options, tables, prompts, messages and exit
+            codes, and works with both Patroni and pgregent members. It adds the commands `explain`, `watch`, `check`
+            and `rollout`.
 
-            ## Which cluster, and how it is reached
+            ## Connecting to a cluster
 
-            | | |
+            `regentctl` reads the cluster state from the DCS (distributed configuration store) or from a member's REST
+            API:
+
+            | Command | Source of the cluster state |
             | --- | --- |
-            | `regentctl -c node1.yml list` | by the store that an agent's configuration names |
-            | `regentctl -d etcd3://10.0.0.7:2379 list main` | by the store, in one word |
-            | `regentctl --api-url http://10.0.0.1:8008 list` | by any member's REST interface; nothing of the store is needed |
+            | `regentctl -c node1.yml list` | The DCS in an agent's configuration file |
+            | `regentctl -d etcd3://10.0.0.7:2379 list main` | The DCS at this URL |
+            | `regentctl --api-url http://10.0.0.1:8008 list` | Any member's REST API; no DCS access is needed |
 
-            Without any of them the file that `PATRONICTL_CONFIG_FILE` names is read, else `~/.config/patroni/patronictl.yaml`; `PATRONI_…`
-            variables win over it. What changes something goes to the members over REST, with the user and password of `ctl.authentication`
-            or `restapi.authentication`, and the certificates of the section `ctl`. Two things need the store itself: `remove`, and
-            leaving an order for a switchover where no member answers.
+            Without `-c`, `-d` or `--api-url`, `regentctl` reads the file named by `PATRONICTL_CONFIG_FILE`, or else
+            `~/.config/patroni/patronictl.yaml`. `PATRONI_…` variables override the file. Changes are sent to the
+            members' REST API, with the credentials from `ctl.authentication` or `restapi.authentication` and the
+            certificates from the `ctl` section. Only `remove`, and requesting a switchover when no member responds,
+            need direct DCS access.
 
             ## First steps
 
@@ -55,21 +60,25 @@ class CtlReferenceTest {
             +--------+----------+---------+-----------+----+-------------+-----+------------+-----+
             ```
 
-            Read it from right to left: a lag that grows, a timeline (TL) that stays behind, a state other than running or streaming,
-            no leader. Then ask the member why: `regentctl explain -m node2`.
+            In this table, look for growing lag, a timeline (TL) that stays behind the leader's, a state other than
+            running or streaming, or a missing leader. To see why a member is in its state, run
+            `regentctl explain -m node2`.
 
-            A member for maintenance: `switchover` if it leads, then stop its agent. All of them at once: `pause --wait`, do it, `resume --wait`.
-            A parameter that needs a restart: `edit-config -p max_connections=200`, then `restart main --pending`.
+            * For maintenance on one member, run `switchover` if it is the leader, then stop its agent.
+            * For maintenance on all members, run `pause --wait` before and `resume --wait` afterwards.
+            * To change a parameter that requires a restart, run `edit-config -p max_connections=200`, then
+              `restart main --pending`.
 
-            ## For scripts
+            ## Use in scripts
 
-            `--force` asks nothing, `-f json` prints data. Exit codes: 0 done, 1 an error or not confirmed, 2 wrong command line. What a member
-            refuses is printed as `Failed: …` and ends with 0, as scripts for `patronictl` expect it: look at the text.
+            `--force` skips all prompts, and `-f json` prints JSON. The exit code is 0 on success, 1 on an error or a
+            declined prompt, and 2 for an invalid command line. If a member rejects a request, `regentctl` prints
+            `Failed: …` and exits with 0, as `patronictl` does, so scripts must check the output.
 
-            Where this differs from `patronictl`: a member that does not answer is told in a sentence, and the others are still asked;
-            changes of the configuration are coloured in place and not shown in a pager.
+            Unlike `patronictl`, `regentctl` reports an unreachable member in one sentence and continues with the other
+            members. It also prints configuration diffs in color directly, without a pager.
 
-            ## The commands
+            ## Commands
             """;
 
     @Test
@@ -82,7 +91,7 @@ class CtlReferenceTest {
             Files.writeString(FILE, now);
         }
         assertThat(Files.readString(FILE))
-                .as("docs/ctl.md is stale: run bin/write-reference and commit the difference")
+                .as("docs/ctl.md is stale: run bin/dev/write-reference and commit the difference")
                 .isEqualTo(now);
     }
 
@@ -101,7 +110,7 @@ class CtlReferenceTest {
             text.append(row(parameter.paramLabel(), parameter));
         }
         for (OptionSpec option : spec.options()) {
-            // Every command has these options, so the page describes them once.
+            // Omit the options that every command has from the per-command tables.
             if (!List.of("--help", "--version", "--api-url", "--group").contains(option.longestName())) {
                 String names = String.join(", ", option.names());
                 text.append(row(names + (option.arity().max() == 0 ? "" : " " + option.paramLabel()), option));

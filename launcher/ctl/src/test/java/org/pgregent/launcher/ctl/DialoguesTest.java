@@ -12,15 +12,19 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
+import org.pgregent.launcher.ctl.client.ClusterState;
 
 /**
- * Replays captured dialogues with {@code patronictl}, each with the keys in the store, the members' answers and the user's input.
- * It compares the output, the requests to members, the writes to the store, and the exit code.
+ * Replays recorded {@code patronictl} sessions, each with its DCS keys, member responses and user input. Compares the
+ * output, the REST requests, the DCS writes and the exit code.
  */
 class DialoguesTest {
 
-    /** Intended differences: the reason, and the dialogues that it concerns. */
-    private static final Map<String, Set<String>> OTHERWISE = Map.of(
+    /**
+     * The recorded {@code patronictl} sessions that are not replayed, because {@code regentctl} deliberately behaves
+     * differently. Maps the reason for a difference to the names of the sessions that it affects.
+     */
+    private static final Map<String, Set<String>> INTENDED_DIFFERENCES = Map.of(
             "the reason why nobody answers is in Java's words, and told in JSON, too",
                     Set.of(
                             "version unreachable",
@@ -36,20 +40,20 @@ class DialoguesTest {
             "no crash: the other members are asked, too", Set.of("restart while one does not answer"));
 
     @TestFactory
-    Stream<DynamicTest> areHeldTheSameWay() throws IOException {
-        return Stage.list("/captured/ctl-dialogues.json").stream()
-                .map(item -> ClusterState.strings((Map<?, ?>) item))
-                .filter(dialogue -> OTHERWISE.values().stream()
+    Stream<DynamicTest> matchPatronictl() throws IOException {
+        return CtlFixture.list("/captured/ctl-dialogues.json").stream()
+                .map(item -> ClusterState.withStringKeys((Map<?, ?>) item))
+                .filter(dialogue -> INTENDED_DIFFERENCES.values().stream()
                         .noneMatch(names -> names.contains(dialogue.get("name").toString())))
-                .map(dialogue -> DynamicTest.dynamicTest(dialogue.get("name").toString(), () -> hold(dialogue)));
+                .map(dialogue -> DynamicTest.dynamicTest(dialogue.get("name").toString(), () -> replay(dialogue)));
     }
 
-    private static void hold(Map<String, Object> dialogue) throws Exception {
-        Stage stage = new Stage(dialogue.get("situation").toString(), map(dialogue, "changed"));
+    private static void replay(Map<String, Object> dialogue) throws Exception {
+        CtlFixture stage = new CtlFixture(dialogue.get("situation").toString(), map(dialogue, "changed"));
         stage.answers(map(dialogue, "answers"));
         Map<String, String> before = stage.keys();
         String[] arguments = strings(dialogue, "args").toArray(String[]::new);
-        CtlInProcess.Ran ran = stage.run(dialogue.getOrDefault("input", "").toString(), arguments);
+        CtlInProcess.Result ran = stage.run(dialogue.getOrDefault("input", "").toString(), arguments);
         int exit = (Integer) dialogue.get("exit");
         assertThat(ran.exit()).as(ran.toString()).isEqualTo(exit);
         if (exit == 2) {
@@ -60,11 +64,14 @@ class DialoguesTest {
         boolean closed = !stdout.isEmpty() && !dialogue.containsKey("open_end");
         assertThat(comparable(ran.stdout())).isEqualTo(comparable(closed ? stdout + "\n" : stdout));
         if (dialogue.get("stderr") instanceof List) {
-            assertThat(ran.stderr().lines().filter(DialoguesTest::isAnswer).toList())
+            assertThat(ran.stderr()
+                            .lines()
+                            .filter(DialoguesTest::isAlsoPrintedByPatronictl)
+                            .toList())
                     .isEqualTo(strings(dialogue, "stderr"));
         }
-        assertThat(asked(stage.requests))
-                .isEqualTo(once(asked(strings(dialogue, "requests")), map(dialogue, "answers")));
+        assertThat(normalized(stage.requests))
+                .isEqualTo(withoutRetries(normalized(strings(dialogue, "requests")), map(dialogue, "answers")));
         Map<String, Object> wrote = new TreeMap<>();
         Map<String, String> after = stage.keys();
         Stream.concat(before.keySet().stream(), after.keySet().stream())
@@ -74,7 +81,7 @@ class DialoguesTest {
     }
 
     private static Map<String, Object> map(Map<String, Object> dialogue, String field) {
-        return new TreeMap<>(ClusterState.strings((Map<?, ?>) dialogue.getOrDefault(field, Map.of())));
+        return new TreeMap<>(ClusterState.withStringKeys((Map<?, ?>) dialogue.getOrDefault(field, Map.of())));
     }
 
     private static List<String> strings(Map<String, Object> dialogue, String field) {
@@ -82,17 +89,19 @@ class DialoguesTest {
                 .stream().map(Object::toString).collect(Collectors.toList());
     }
 
-    /** Lines that {@code regentctl} prints and {@code patronictl} writes to its log or not at all are ignored. */
-    private static boolean isAnswer(String line) {
+    /**
+     * Returns false for stderr lines that only {@code regentctl} prints; {@code patronictl} logs them or omits them.
+     */
+    private static boolean isAlsoPrintedByPatronictl(String line) {
         return !line.matches("Member \\w+ is not accessible: .*|.* members didn't recognized pause state after .*"
-                + "|Warning: with .* no agent of this version takes the lead.*");
+                + "|Warning: this version of pgregent does not support .*");
     }
 
     /**
-     * {@code patronictl} repeats a request without an answer, and {@code regentctl} asks the next member. So repetitions of such
-     * requests are removed. All others must be sent equally often.
+     * Removes from a recorded {@code patronictl} request list the retries to a member that did not answer, because
+     * {@code regentctl} tries the next member instead of retrying. Other repeated requests are kept.
      */
-    private static List<String> once(List<String> requests, Map<String, Object> answers) {
+    private static List<String> withoutRetries(List<String> requests, Map<String, Object> answers) {
         List<String> sent = new ArrayList<>();
         for (String request : requests) {
             String asked = request.replaceFirst("^\\d+ (\\S+ \\S+).*", "$1");
@@ -105,15 +114,18 @@ class DialoguesTest {
         return sent;
     }
 
-    /** An empty candidate is the same as none. {@code regentctl} also asks a member who it is. */
-    private static List<String> asked(List<String> requests) {
+    /**
+     * Normalizes requests for comparison: an empty candidate becomes null, and requests under {@code /regent/}, which
+     * only {@code regentctl} sends, are dropped.
+     */
+    private static List<String> normalized(List<String> requests) {
         return requests.stream()
                 .map(request -> request.replace("\"candidate\": \"\"", "\"candidate\": null"))
                 .filter(request -> !request.contains(" /regent/"))
                 .toList();
     }
 
-    /** Replaces times and the program's version. */
+    /** Replaces timestamps and the program version with placeholders. */
     private static String comparable(String text) {
         return text.replaceAll("\\d{4}-\\d\\d-\\d\\d \\d\\d:\\d\\d:\\d\\d(\\.\\d{5})?", "TIME")
                 .replaceAll("e\\.g\\. \\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d", "e.g. TIME")

@@ -12,20 +12,23 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Editor;
+import org.pgregent.launcher.ctl.console.Terminal;
 import picocli.CommandLine;
 
-/** Commands that {@code patronictl} does not have, and those that do not work over a member's REST interface. */
+/** Tests the commands that {@code patronictl} lacks, and the behaviour of commands with {@code --api-url}. */
 class OwnCommandsTest {
 
     private static final Optional<String> MEMBER = Optional.of("http://127.0.0.1:15501");
 
-    private static Stage stage() throws Exception {
-        return new Stage("01-three-nodes", Map.of()).telling();
+    private static CtlFixture stage() throws Exception {
+        return new CtlFixture("01-three-nodes", Map.of()).withClusterResponses();
     }
 
     @Test
     void explainsInSentences() throws Exception {
-        Stage stage = stage();
+        CtlFixture stage = stage();
         stage.answers(Map.of(
                 "GET /regent/explain",
                 List.of(
@@ -53,7 +56,7 @@ class OwnCommandsTest {
                                 List.of(Map.of(
                                         "name", "n1", "eligible", false, "because", "its timeline is older"))))));
         assertThat(stage.run("", "explain").stdout())
-                .endsWith("\nWho could lead\n  n1: no, its timeline is older\n")
+                .endsWith("\nEligible to become leader\n  n1: no, its timeline is older\n")
                 .startsWith("n0: primary, running, holds the leader key\n  Wait, because all is well\n");
         assertThat(stage.requests).contains("15500 GET /regent/explain");
         assertThat(stage.run("", "explain", "-f", "json").stdout()).contains("\"because\": \"all is well\"");
@@ -61,33 +64,33 @@ class OwnCommandsTest {
 
     @Test
     void anAgentWithoutExplainGivesAClearError() throws Exception {
-        CtlInProcess.Ran ran = stage().run("", "explain", "-m", "n1");
+        CtlInProcess.Result ran = stage().run("", "explain", "-m", "n1");
         assertThat(ran.exit()).isEqualTo(1);
         assertThat(ran.stderr())
-                .startsWith("Error: http://127.0.0.1:15501 does not explain itself")
+                .startsWith("Error: http://127.0.0.1:15501 did not return an explanation")
                 .contains("Patroni");
     }
 
     @Test
-    void aWishThatCannotBeMetIsRefused() throws Exception {
-        Stage stage = stage();
+    void rejectsUnsupportedOptions() throws Exception {
+        CtlFixture stage = stage();
         for (String command : List.of("list", "explain", "show-config")) {
-            CtlInProcess.Ran ran = stage.run(MEMBER, "", command, "--group", "1");
+            CtlInProcess.Result ran = stage.run(MEMBER, "", command, "--group", "1");
             assertThat(ran.exit()).isEqualTo(1);
             assertThat(ran.stderr()).startsWith("Error: --group and --api-url are mutually exclusive options: ");
         }
         for (String format : List.of("tsv", "pretty")) {
-            CtlInProcess.Ran ran = stage.run("", "explain", "-f", format);
+            CtlInProcess.Result ran = stage.run("", "explain", "-f", format);
             assertThat(ran.exit()).isEqualTo(2);
             assertThat(ran.stderr()).contains("json, yaml, yml").contains("'" + format + "'");
         }
         assertThat(stage.requests).isEmpty();
     }
 
-    /** Without a terminal, {@code watch} prints the table once and then only the changes. */
+    /** Without a terminal, {@code watch} prints the table once and then one line per change. */
     @Test
-    void watchTellsChangesOneALine() throws Exception {
-        Stage stage = stage();
+    void watchPrintsOneLinePerChange() throws Exception {
+        CtlFixture stage = stage();
         Map<String, Object> member = Map.of("name", "n0", "role", "leader", "state", "running");
         Map<String, Object> gone = Map.of("name", "n1", "role", "replica", "state", "streaming");
         Map<String, Object> next = Map.of("name", "n1", "role", "leader", "state", "running");
@@ -97,32 +100,34 @@ class OwnCommandsTest {
                         List.of(200, Map.of("scope", "bench", "members", List.of(member, gone))),
                         List.of(0, ""),
                         List.of(200, Map.of("scope", "bench", "members", List.of(next))))));
-        CtlInProcess.Ran ran = stage.run(MEMBER, "", "watch", "--every", "0.01", "--looks", "4");
+        CtlInProcess.Result ran = stage.run(MEMBER, "", "watch", "--every", "0.01", "--looks", "4");
         assertThat(ran.exit()).isZero();
         assertThat(ran.stdout().lines().filter(line -> line.contains("Cluster:")))
                 .hasSize(1);
-        assertThat(ran.stdout()).contains(" n0 is gone\n", " n1: replica, streaming -> leader, running\n");
+        assertThat(ran.stdout()).contains(" n0 left the cluster\n", " n1: replica, streaming -> leader, running\n");
         assertThat(ran.stdout()).doesNotContain("\u001b");
     }
 
     @Test
-    void whatNeedsTheStoreSaysSo() throws Exception {
-        Stage stage = stage();
+    void commandsThatNeedTheDcsFailWithApiUrl() throws Exception {
+        CtlFixture stage = stage();
         assertThat(stage.run(MEMBER, "bench\nYes I am aware\nn0\n", "remove", "bench")
                         .stderr())
                 .isEqualTo(
-                        "Error: to remove a cluster needs the store itself: name a configuration with -c, or the store"
-                                + " with --dcs-url\n");
+                        "Error: removing a cluster requires access to the DCS: use -c or --dcs-url instead of --api-url\n");
         assertThat(stage.run(MEMBER, "", "list", "other").stderr())
                 .contains("a member of the cluster bench, not of other");
     }
 
-    /** Only the difference is sent, so that changes by others in the meantime are kept. */
+    /**
+     * With {@code --api-url}, edit-config sends only the changed keys, so that concurrent changes to other keys are
+     * kept.
+     */
     @Test
     void aMemberIsSentTheDifference() throws Exception {
-        Stage stage = stage();
+        CtlFixture stage = stage();
         stage.answers(Map.of("PATCH /config", List.of(200, Map.of())));
-        CtlInProcess.Ran ran = stage.run(
+        CtlInProcess.Result ran = stage.run(
                 MEMBER, "", "edit-config", "-s", "ttl=40", "-p", "wal_keep_size=null", "-p", "work_mem=8MB", "--force");
         assertThat(ran.stdout()).endsWith("Configuration changed\n");
         assertThat(stage.requests)
@@ -135,24 +140,27 @@ class OwnCommandsTest {
                 .isEqualTo("Error: Config modification aborted due to concurrent changes\n");
     }
 
-    /** This version would leave the cluster without a leader. */
+    /**
+     * {@code demote-cluster} must be refused if the members run pgregent. pgregent cannot run a standby cluster yet, so
+     * the command would leave the cluster without a leader.
+     */
     @Test
-    void aClusterOfOursIsNotMadeAStandbyCluster() throws Exception {
-        Stage stage = stage();
+    void demoteClusterIsRefusedForPgregentAgents() throws Exception {
+        CtlFixture stage = stage();
         stage.answers(Map.of("GET /regent/explain", List.of(200, Map.of("name", "n0", "changes", List.of()))));
-        CtlInProcess.Ran ran = stage.run("", "demote-cluster", "--host", "10.1.0.1", "--force");
-        assertThat(ran.stderr()).contains("cannot run a standby cluster yet: nothing was changed");
+        CtlInProcess.Result ran = stage.run("", "demote-cluster", "--host", "10.1.0.1", "--force");
+        assertThat(ran.stderr()).contains("does not support standby clusters yet: nothing was changed");
         assertThat(stage.requests).noneMatch(request -> request.contains("PATCH"));
     }
 
     @Test
     void theEditorsTextIsApplied(@TempDir Path folder) throws IOException {
         Path file = Files.writeString(folder.resolve("change.yml"), "ttl: 40\nslots: null\n");
-        assertThat(Editorless.read(file)).containsEntry("ttl", 40).containsEntry("slots", null);
+        assertThat(ConfigFileReader.read(file)).containsEntry("ttl", 40).containsEntry("slots", null);
     }
 
-    /** Reads a file in the same way as the commands. */
-    private static final class Editorless {
+    /** Reads a YAML file the same way as {@code edit-config}, without starting an editor. */
+    private static final class ConfigFileReader {
         static Map<String, Object> read(Path file) throws IOException {
             try {
                 return Editor.read(file.toString(), Terminal.ofProcess());
@@ -176,7 +184,7 @@ class OwnCommandsTest {
 
     /** Every command and every option must have a description in {@code --help}. */
     @Test
-    void everythingIsExplained() {
+    void everyCommandAndOptionHasADescription() {
         CommandLine ctl = CtlMain.commandLine();
         for (CommandLine command : ctl.getSubcommands().values()) {
             assertThat(command.getCommandSpec().usageMessage().description()).isNotEmpty();

@@ -15,6 +15,10 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.console.Terminal;
+import org.pgregent.launcher.ctl.rollout.Rollout;
+import org.pgregent.launcher.ctl.rollout.StatefulSet;
 
 class RolloutTest {
 

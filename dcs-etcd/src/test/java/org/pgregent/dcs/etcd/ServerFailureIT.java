@@ -1,0 +1,348 @@
+package org.pgregent.dcs.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.pgregent.dcs.etcd.EtcdTestSupport.CALL;
+
+import io.etcd.jetcd.Client;
+import io.etcd.jetcd.lease.LeaseKeepAliveResponse;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.Watch;
+
+/** Tests the client against a three-server etcd cluster in which one server fails in various ways. */
+@Tag("long")
+class ServerFailureIT {
+
+    private static final Duration SHORT = Duration.ofSeconds(2);
+
+    private EtcdServer cluster;
+
+    @BeforeEach
+    void start() throws Exception {
+        cluster = EtcdServer.start(EtcdServer.Setup.of(3));
+    }
+
+    @AfterEach
+    void stop() throws Exception {
+        cluster.close();
+    }
+
+    /**
+     * Returns a configuration section that lists all three servers, ordered so that the client tries the given server
+     * first.
+     */
+    private Map<String, Object> startingAt(int member) {
+        List<String> hosts = cluster.hosts();
+        return Map.of("hosts", List.of(hosts.get(member), hosts.get((member + 1) % 3), hosts.get((member + 2) % 3)));
+    }
+
+    @Test
+    void logsEachServerSwitchOnce() throws Exception {
+        PrintStream before = System.err;
+        ByteArrayOutputStream said = new ByteArrayOutputStream();
+        System.setErr(new PrintStream(said, true, StandardCharsets.UTF_8));
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(0))) {
+            // Block servers 1 and 2 so that the client starts with server 0, even if a busy machine triggers an etcd
+            // election.
+            cluster.clientProxy(1).drop();
+            cluster.clientProxy(2).drop();
+            EtcdTestSupport.eventually("read", () -> dcs.readAll("/lost", CALL) != null);
+            cluster.clientProxy(1).restore();
+            cluster.clientProxy(2).restore();
+            cluster.kill(0);
+            for (int i = 0; i < 2; i++) {
+                EtcdTestSupport.eventually("read from another", () -> dcs.readAll("/lost", CALL) != null);
+            }
+        } finally {
+            System.setErr(before);
+        }
+        List<String> selected = said.toString(StandardCharsets.UTF_8)
+                .lines()
+                .filter(line -> line.contains("Selected new etcd server "))
+                .map(line -> line.substring(line.lastIndexOf('/') + 1))
+                .toList();
+        // The client may switch to either remaining server, and may need more than one attempt.
+        assertThat(selected).hasSizeGreaterThan(1).startsWith(cluster.hosts().get(0));
+        assertThat(selected.get(selected.size() - 1))
+                .isNotEqualTo(cluster.hosts().get(0));
+        for (int i = 1; i < selected.size(); i++) {
+            assertThat(selected.get(i)).as("%s", selected).isNotEqualTo(selected.get(i - 1));
+        }
+    }
+
+    @Test
+    void theLeaseSurvivesTheLossOfTheEtcdLeader() throws Exception {
+        int leading = cluster.awaitLeader();
+        AtomicInteger hints = new AtomicInteger();
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(leading));
+                Watch watch = dcs.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
+            Lease lease = grantLeaseWithKey(dcs);
+            int before = hints.get();
+            cluster.kill(leading);
+            EtcdTestSupport.eventually("renewed with the others", () -> dcs.renew(lease, SHORT));
+            EtcdTestSupport.eventually("a hint after the loss", () -> hints.get() > before);
+            EtcdTestSupport.eventually("the holder writes", () -> dcs.put(
+                            "/lost/a", new byte[1], Expect.heldBy(lease), Optional.of(lease), CALL)
+                    .written());
+            int now = hints.get();
+            EtcdTestSupport.eventually("the watch is alive", () -> {
+                EtcdTestSupport.put(dcs, "/lost/a", "x", Expect.anything());
+                return hints.get() > now;
+            });
+            assertThat(watch).isNotNull();
+        }
+    }
+
+    @Test
+    void switchesAwayFromAFrozenServer() throws Exception {
+        int following = (cluster.awaitLeader() + 1) % 3;
+        AtomicInteger hints = new AtomicInteger();
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(following));
+                Watch watch = dcs.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
+            // Block the other two servers, so that the client stays on the server to be frozen even if an etcd election
+            // occurs.
+            cluster.clientProxy((following + 1) % 3).drop();
+            cluster.clientProxy((following + 2) % 3).drop();
+            EtcdTestSupport.eventually("a hint on a write", () -> {
+                EtcdTestSupport.put(dcs, "/lost/a", "x", Expect.anything());
+                return hints.get() > 0;
+            });
+            EtcdTestSupport.eventually("a write leaves for the server that stands still", () -> {
+                cluster.thaw(following);
+                EtcdTestSupport.put(dcs, "/lost/a", "x", Expect.anything());
+                cluster.freeze(following);
+                try {
+                    dcs.put("/lost/b", new byte[0], Expect.anything(), Optional.empty(), SHORT);
+                    throw new AssertionError("written by a server that stands still");
+                } catch (DcsIndeterminateException nobodyKnows) {
+                    return true;
+                }
+            });
+            int before = hints.get();
+            cluster.clientProxy((following + 1) % 3).restore();
+            cluster.clientProxy((following + 2) % 3).restore();
+            EtcdTestSupport.eventually("the next call goes to another server", () -> EtcdTestSupport.put(
+                            dcs, "/lost/a", "y", Expect.anything())
+                    .written());
+            EtcdTestSupport.eventually("the watch has moved, too", () -> hints.get() > before);
+            cluster.thaw(following);
+            assertThat(watch).isNotNull();
+        }
+    }
+
+    /**
+     * If a server is unreachable and the request has not been sent yet, the client tries the next server within the
+     * same call.
+     */
+    @Test
+    void skipsUnreachableServersWithinOneCall() throws Exception {
+        cluster.clientProxy(0).drop();
+        cluster.clientProxy(1).blackHole();
+        // Each attempt uses a new client, whose first call must get past the unreachable servers 0 and 1 to server 2.
+        // More than one attempt is needed only if a busy machine triggers an etcd election.
+        EtcdTestSupport.eventually("the first call of a connection succeeds", () -> {
+            try (Dcs dcs = EtcdTestSupport.connect(startingAt(0))) {
+                return dcs.put("/lost/a", new byte[1], Expect.anything(), Optional.empty(), Duration.ofSeconds(10))
+                        .written();
+            }
+        });
+        cluster.clientProxy(0).restore();
+        cluster.clientProxy(1).restore();
+    }
+
+    @Test
+    void discoversTheOtherServersFromOneAddress() throws Exception {
+        try (Dcs dcs = EtcdTestSupport.connect(Map.of("host", cluster.hosts().get(0)))) {
+            EtcdTestSupport.eventually("the others are known and serve", () -> {
+                dcs.readAll("/lost", CALL);
+                // Give the client time to discover the other servers.
+                TimeUnit.MILLISECONDS.sleep(100);
+                cluster.clientProxy(0).drop();
+                try {
+                    dcs.readAll("/lost", SHORT);
+                    return true;
+                } finally {
+                    cluster.clientProxy(0).restore();
+                }
+            });
+        }
+    }
+
+    @Test
+    void neverBypassesAProxy() throws Exception {
+        try (Dcs dcs = EtcdTestSupport.connect(
+                Map.of("proxy", "http://" + cluster.hosts().get(0)))) {
+            EtcdTestSupport.eventually("a read", () -> dcs.readAll("/lost", CALL) != null);
+            TimeUnit.SECONDS.sleep(1);
+            cluster.clientProxy(0).drop();
+            assertThatThrownBy(() -> dcs.readAll("/lost", SHORT)).isInstanceOf(DcsUnavailableException.class);
+            cluster.clientProxy(0).restore();
+        }
+    }
+
+    /** The client recovers from a half-closed connection and keeps working on a slow network. */
+    @Test
+    void recoversFromAHalfClosedConnection() throws Exception {
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(0))) {
+            EtcdTestSupport.eventually("a read", () -> dcs.readAll("/lost", CALL) != null);
+            cluster.clientProxy(0).halfClose();
+            EtcdTestSupport.eventually("served again", () -> {
+                dcs.readAll("/lost", SHORT);
+                return true;
+            });
+            cluster.clientProxies().forEach(proxy -> proxy.delay(Duration.ofMillis(100)));
+            EtcdTestSupport.eventually(
+                    "a write over a slow network", () -> EtcdTestSupport.put(dcs, "/lost/a", "slow", Expect.anything())
+                            .written());
+            EtcdTestSupport.eventually(
+                    "a renewal over a slow network", () -> dcs.renew(dcs.grant(Duration.ofSeconds(30), CALL), CALL));
+        }
+    }
+
+    @Test
+    void aWatchResumesAfterAMissedCompaction() throws Exception {
+        AtomicInteger hints = new AtomicInteger();
+        try (Dcs watching = EtcdTestSupport.connect(startingAt(0));
+                Dcs writing = EtcdTestSupport.connect(startingAt(1));
+                Watch watch = watching.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
+            EtcdTestSupport.eventually("a hint on a write", () -> {
+                EtcdTestSupport.put(writing, "/lost/a", "x", Expect.anything());
+                return hints.get() > 0;
+            });
+            AtomicReference<String> last = new AtomicReference<>("");
+            cluster.freeze(0);
+            try {
+                for (int i = 0; i < 50; i++) {
+                    EtcdTestSupport.eventually("the others serve", () -> {
+                        last.set(version(EtcdTestSupport.put(writing, "/lost/a", "x", Expect.anything())));
+                        return true;
+                    });
+                }
+                cluster.ctl(1, "compact", last.get());
+            } finally {
+                cluster.thaw(0);
+            }
+            int before = hints.get();
+            EtcdTestSupport.eventually("hints go on", () -> {
+                EtcdTestSupport.put(writing, "/lost/a", "y", Expect.anything());
+                return hints.get() > before;
+            });
+            assertThat(watch).isNotNull();
+        }
+    }
+
+    private static String version(org.pgregent.dcs.spi.WriteResult result) {
+        return ((org.pgregent.dcs.spi.WriteResult.Written) result).version().token();
+    }
+
+    /**
+     * An etcd server that has lost leadership without noticing must not confirm the agent's lease renewal. The test
+     * freezes the etcd leader until another server is elected, then resumes it in isolation. For a moment it still acts
+     * as leader and can confirm a raw etcd keep-alive that no other server knows about.
+     */
+    @Test
+    void aDeposedEtcdLeaderConfirmsNoRenewal() throws Exception {
+        int deposed = cluster.awaitLeader();
+        int next = (deposed + 1) % 3;
+        int last = (deposed + 2) % 3;
+        String server = cluster.hosts().get(deposed);
+        try (Dcs dcs = EtcdTestSupport.connect(Map.of("host", server, "use_proxies", true));
+                Client bare = Client.builder().endpoints("http://" + server).build()) {
+            Lease lease = grantLeaseWithKey(dcs);
+            // Warm up (open the connection, load classes) before the timing-sensitive part of the test.
+            EtcdTestSupport.eventually("etcd's own renewal", () -> confirms(bare, lease));
+
+            cluster.freeze(deposed);
+            EtcdTestSupport.eventually("another has taken the lead", () -> cluster.leaderExcluding(deposed)
+                    .isPresent());
+            cluster.partition();
+            cluster.freeze(next);
+            cluster.freeze(last);
+            cluster.thaw(deposed);
+            boolean etcdItselfConfirmed = confirms(bare, lease);
+            for (int i = 0; i < 5; i++) {
+                assertThat(confirms(dcs, lease)).isFalse();
+            }
+            System.out.println("etcd's replaced server confirmed a renewal by itself: " + etcdItselfConfirmed);
+
+            cluster.thaw(next);
+            cluster.thaw(last);
+            cluster.heal();
+            EtcdTestSupport.eventually("an answer on the lease", () -> {
+                boolean renewed = dcs.renew(lease, SHORT);
+                assertThat(dcs.readAll("/lost", CALL).get("/lost/a").isPresent())
+                        .isEqualTo(renewed);
+                return true;
+            });
+        }
+    }
+
+    /** Grants a lease that outlasts the test, attaches a key to it and renews it. */
+    private static Lease grantLeaseWithKey(Dcs dcs) throws Exception {
+        AtomicReference<Lease> lease = new AtomicReference<>();
+        EtcdTestSupport.eventually("a lease with a key on it", () -> {
+            lease.set(dcs.grant(Duration.ofSeconds(180), CALL));
+            return dcs.put("/lost/a", new byte[0], Expect.anything(), Optional.of(lease.get()), CALL)
+                            .written()
+                    && dcs.renew(lease.get(), CALL);
+        });
+        return lease.get();
+    }
+
+    private static boolean confirms(Client bare, Lease lease) throws InterruptedException {
+        try {
+            LeaseKeepAliveResponse answer =
+                    bare.getLeaseClient().keepAliveOnce(Leases.number(lease)).get(400, TimeUnit.MILLISECONDS);
+            return answer.getTTL() > 0;
+        } catch (ExecutionException | TimeoutException e) {
+            return false;
+        }
+    }
+
+    private static boolean confirms(Dcs dcs, Lease lease) throws DcsRefusedException {
+        try {
+            return dcs.renew(lease, Duration.ofMillis(300));
+        } catch (DcsRefusedException refused) {
+            throw refused;
+        } catch (DcsException notConfirmed) {
+            return false;
+        }
+    }
+
+    @Test
+    void leavesNoNonDaemonThreadAfterClose() throws Exception {
+        Dcs dcs = EtcdTestSupport.connect(startingAt(0));
+        dcs.watch(Set.of("/lost/a"), () -> {});
+        grantLeaseWithKey(dcs);
+        dcs.close();
+        EtcdTestSupport.eventually(
+                "no thread of etcd's client is left that keeps the process",
+                () -> Thread.getAllStackTraces().keySet().stream()
+                        .filter(thread -> !thread.isDaemon())
+                        .noneMatch(
+                                thread -> thread.getName().matches("(?i).*(netty|vert\\.x|etcd|grpc|globalEvent).*")));
+    }
+}

@@ -1,0 +1,18 @@
+package org.pgregent.dcs.testkit;
+
+/**
+ * Thrown when a test times out waiting for a condition. {@code bin/test} reruns a test class if this is its only kind
+ * of failure and the machine stalled while it ran. Other failures are never retried.
+ */
+public final class WaitRanOut extends AssertionError {
+
+    private static final long serialVersionUID = 1;
+
+    public WaitRanOut(String message) {
+        super(message);
+    }
+
+    public WaitRanOut(String message, Throwable cause) {
+        super(message, cause);
+    }
+}

@@ -1,0 +1,215 @@
+package org.pgregent.dcs.zookeeper;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.apache.curator.framework.AuthInfo;
+import org.apache.curator.framework.CuratorFramework;
+import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.api.BackgroundCallback;
+import org.apache.curator.framework.api.CuratorEvent;
+import org.apache.curator.framework.api.transaction.CuratorOp;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.Watcher;
+import org.apache.zookeeper.ZooKeeper;
+import org.apache.zookeeper.client.ZKClientConfig;
+
+/**
+ * The Curator client of a {@link Session}. Curator normally opens a new session when one expires, and abandons a
+ * session based on its own clock. To prevent both, this class gives Curator the same ZooKeeper handle every time.
+ */
+final class CuratorConnection {
+
+    private static final int PREPARE_MIN_MS = 2000;
+
+    interface Call {
+        void send(CuratorFramework curator, BackgroundCallback answer) throws Exception;
+    }
+
+    private final ZooKeeperSettings settings;
+    private final Optional<ZooKeeperTls> tls;
+    private final int ttlMs;
+    private final Optional<SavedSession> resumed;
+    private final Watcher events;
+    private final CuratorFramework curator;
+    private volatile ResumableZooKeeper handle;
+    private volatile long openedNanos;
+    private volatile boolean connectedOnce;
+
+    /** {@code events} receives connection events on ZooKeeper's event thread and must not block. */
+    CuratorConnection(
+            ZooKeeperSettings settings,
+            Optional<ZooKeeperTls> tls,
+            Duration ttl,
+            Optional<SavedSession> resumed,
+            Watcher events) {
+        this.settings = settings;
+        this.tls = tls;
+        this.ttlMs = Math.toIntExact(ttl.toMillis());
+        this.resumed = resumed;
+        this.events = events;
+        this.curator = client();
+    }
+
+    private CuratorFramework client() {
+        ZKClientConfig config = new ZKClientConfig();
+        config.setProperty(ZKClientConfig.ENABLE_CLIENT_SASL_KEY, "false");
+        tls.ifPresent(files -> files.configure(config));
+        List<AuthInfo> auth = settings.authData().entrySet().stream()
+                .map(entry -> new AuthInfo(entry.getKey(), entry.getValue()))
+                .toList();
+        CuratorFrameworkFactory.Builder builder = CuratorFrameworkFactory.builder()
+                .connectString(hosts().toString())
+                .ensembleTracker(false)
+                .sessionTimeoutMs(ttlMs)
+                .connectionTimeoutMs(ttlMs)
+                .retryPolicy((count, elapsed, sleeper) -> false)
+                .dontUseContainerParents()
+                .maxCloseWaitMs(500)
+                .zkClientConfig(config)
+                .aclProvider(settings.aclProvider())
+                .zookeeperFactory(new SingleHandle(this::handle));
+        if (!auth.isEmpty()) {
+            builder.authorization(auth);
+        }
+        return builder.build();
+    }
+
+    private OrderedHosts hosts() {
+        return new OrderedHosts(
+                settings.hosts(),
+                Duration.ofMillis(ttlMs),
+                server -> tls.ifPresent(files -> files.beforeConnect(server, Math.max(PREPARE_MIN_MS, ttlMs / 6))));
+    }
+
+    private synchronized ResumableZooKeeper handle(Watcher curatorsWatcher, ZKClientConfig config) throws IOException {
+        if (handle == null) {
+            Watcher watcher = event -> {
+                connectedOnce |= event.getState() == Watcher.Event.KeeperState.SyncConnected;
+                curatorsWatcher.process(event);
+                events.process(event);
+            };
+            OrderedHosts hosts = hosts();
+            openedNanos = System.nanoTime();
+            handle = resumed.isPresent()
+                    ? new ResumableZooKeeper(hosts, resumed.get(), watcher, config)
+                    : new ResumableZooKeeper(hosts, ttlMs, watcher, config);
+        }
+        return handle;
+    }
+
+    void start() {
+        curator.start();
+    }
+
+    /** Returns the session ID, or {@code 0} if a new session has not connected yet. */
+    long sessionId() {
+        ResumableZooKeeper current = handle;
+        return resumed.map(SavedSession::id).orElseGet(() -> current == null ? 0 : current.getSessionId());
+    }
+
+    byte[] sessionPassword() {
+        return handle.getSessionPasswd();
+    }
+
+    Duration negotiatedTtl() {
+        return Duration.ofMillis(handle.getSessionTimeout());
+    }
+
+    /**
+     * Returns whether a session expiry event certainly came from the ZooKeeper server, not from the client library,
+     * which raises one itself after 4/3 of the ttl without a response. Only the server's event sets the handle's
+     * session timeout to 0. That timeout is also 0 if the client has never connected; then the event is attributed to
+     * the server only if less than one ttl has passed, which is too early for the library's event. Synchronized because
+     * the event may arrive before {@link #handle} has returned.
+     */
+    synchronized boolean isExpiredByServer() {
+        return handle.getState() != ZooKeeper.States.CLOSED
+                || handle.getSessionTimeout() <= 0
+                        && (connectedOnce || System.nanoTime() - openedNanos < TimeUnit.MILLISECONDS.toNanos(ttlMs));
+    }
+
+    CuratorFramework curator() {
+        return curator;
+    }
+
+    /** Sends a request without waiting for a connection, so the result may be a connection loss. */
+    CompletableFuture<CuratorEvent> send(Call call) {
+        CompletableFuture<CuratorEvent> answer = new CompletableFuture<>();
+        try {
+            call.send(curator, (client, event) -> answer.complete(event));
+        } catch (Exception e) {
+            if (e instanceof InterruptedException) {
+                Thread.currentThread().interrupt();
+            }
+            answer.completeExceptionally(e);
+        }
+        return answer;
+    }
+
+    CompletableFuture<CuratorEvent> multi(List<CuratorOp> operations) {
+        return send(
+                (client, answer) -> client.transaction().inBackground(answer).forOperations(operations));
+    }
+
+    /**
+     * Sends a no-op write. Its response means that the quorum has committed it, so later reads see all earlier writes.
+     * The check is wrapped in a transaction because the connected server would answer a plain read locally.
+     */
+    CompletableFuture<CuratorEvent> barrier() {
+        try {
+            return multi(List.of(curator.transactionOp().check().forPath("/")));
+        } catch (Exception e) {
+            return CompletableFuture.failedFuture(e);
+        }
+    }
+
+    void breakConnection() throws IOException {
+        handle.breakConnection();
+    }
+
+    /** Requests that the server close the session. The caller may cancel the returned future after a timeout. */
+    CompletableFuture<Code> closeSession() {
+        CompletableFuture<Code> code = new CompletableFuture<>();
+        ResumableZooKeeper current = handle;
+        Thread closing = inBackground("zookeeper-end", () -> {
+            try {
+                code.complete(current.closeSession());
+            } catch (InterruptedException e) {
+                code.complete(Code.OPERATIONTIMEOUT);
+            }
+        });
+        code.whenComplete((came, failure) -> {
+            if (code.isCancelled()) {
+                closing.interrupt();
+            }
+        });
+        return code;
+    }
+
+    /** Disconnects without closing the session, in the background because a DNS lookup may block the client. */
+    CompletableFuture<Void> disconnect() {
+        CompletableFuture<Void> gone = new CompletableFuture<>();
+        inBackground("zookeeper-put-down", () -> {
+            try {
+                if (handle != null) {
+                    handle.disconnect();
+                }
+                curator.close();
+            } finally {
+                gone.complete(null);
+            }
+        });
+        return gone;
+    }
+
+    private static Thread inBackground(String name, Runnable work) {
+        Thread thread = new Thread(work, name);
+        thread.setDaemon(true);
+        thread.start();
+        return thread;
+    }
+}

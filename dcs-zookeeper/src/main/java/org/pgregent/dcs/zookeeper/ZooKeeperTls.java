@@ -1,0 +1,186 @@
+package org.pgregent.dcs.zookeeper;
+
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.UncheckedIOException;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.SecureRandom;
+import java.security.cert.Certificate;
+import java.util.Base64;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Optional;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.SSLSocket;
+import javax.net.ssl.X509ExtendedKeyManager;
+import org.apache.zookeeper.client.ZKClientConfig;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Converts the configured certificate and key into the files that ZooKeeper needs, in a private directory, and
+ * regenerates them after a change. The key store's password is random and exists only in this process.
+ */
+public final class ZooKeeperTls {
+
+    private static final Logger LOG = LoggerFactory.getLogger(ZooKeeperTls.class);
+    private static final String[] KINDS = {"RSA", "EC", "EdDSA", "DSA"};
+
+    private final TlsSettings settings;
+    private final ReloadingTls tls;
+    private final Path keyStore;
+    private final Path trustStore;
+    private final String password;
+    private List<Certificate> storedChain = List.of();
+
+    /** {@code name} prefixes the key store and trust store files, so that instances can share a directory. */
+    public ZooKeeperTls(TlsSettings settings, Path directory, String name) {
+        this.settings = settings;
+        try {
+            this.tls = ReloadingTls.of(settings.files());
+        } catch (IOException e) {
+            // Unexpected: the TLS files were validated a moment ago, when the configuration was parsed.
+            throw new UncheckedIOException(e);
+        }
+        this.keyStore = directory.resolve(name + ".p12");
+        this.trustStore = directory.resolve(name + "-trust.pem");
+        byte[] random = new byte[24];
+        new SecureRandom().nextBytes(random);
+        this.password = HexFormat.of().formatHex(random);
+    }
+
+    public TlsSettings settings() {
+        return settings;
+    }
+
+    public Optional<Path> keyStore() {
+        return settings.files().certificates().map(cert -> keyStore);
+    }
+
+    public Optional<Path> trustStore() {
+        return settings.files().verify() ? settings.files().trusted() : Optional.of(trustStore);
+    }
+
+    public String password() {
+        return password;
+    }
+
+    /** Writes the key store on the first call and whenever the certificate has changed. */
+    public synchronized void refresh() throws IOException {
+        if (settings.files().certificates().isEmpty()) {
+            return;
+        }
+        X509ExtendedKeyManager keys = tls.keyManager();
+        String own = keys.chooseClientAlias(KINDS, null, null);
+        Certificate[] chain = own == null ? new Certificate[0] : keys.getCertificateChain(own);
+        if (chain.length == 0 || List.of(chain).equals(storedChain)) {
+            return;
+        }
+        try {
+            KeyStore store = KeyStore.getInstance("PKCS12");
+            store.load(null, null);
+            store.setKeyEntry("own", keys.getPrivateKey(own), password.toCharArray(), chain);
+            replace(keyStore, out -> store.store(out, password.toCharArray()));
+        } catch (GeneralSecurityException e) {
+            throw new IOException("could not create a key store from " + settings.at() + ".cert and .key", e);
+        }
+        storedChain = List.of(chain);
+    }
+
+    private interface Content {
+        void writeTo(OutputStream out) throws IOException, GeneralSecurityException;
+    }
+
+    private static void replace(Path file, Content content) throws IOException, GeneralSecurityException {
+        Path next = file.resolveSibling(file.getFileName() + ".new");
+        Files.deleteIfExists(next);
+        Files.createFile(next, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
+        try (OutputStream out = Files.newOutputStream(next)) {
+            content.writeTo(out);
+        }
+        Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
+    }
+
+    /**
+     * Prepares the TLS files before each connection attempt. ZooKeeper's client needs a trust store even with
+     * {@code verify: false}, so in that case the certificates that the server presents are written to it.
+     */
+    void beforeConnect(HostPort server, int timeoutMs) {
+        try {
+            refresh();
+            if (!settings.files().verify()) {
+                trustPresentedCertificates(server, timeoutMs);
+            }
+        } catch (IOException | GeneralSecurityException e) {
+            LOG.debug("Could not prepare the TLS files for ZooKeeper server {}; connecting anyway", server, e);
+        }
+    }
+
+    private void trustPresentedCertificates(HostPort server, int timeoutMs)
+            throws IOException, GeneralSecurityException {
+        StringBuilder pem = new StringBuilder();
+        try (SSLSocket socket = connect(server, timeoutMs)) {
+            for (Certificate shown : socket.getSession().getPeerCertificates()) {
+                pem.append("-----BEGIN CERTIFICATE-----\n")
+                        .append(Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(shown.getEncoded()))
+                        .append("\n-----END CERTIFICATE-----\n");
+            }
+        }
+        trust(pem.toString());
+    }
+
+    /** Writes the trust store. Synchronized because concurrent calls would use the same temporary file. */
+    private synchronized void trust(String pem) throws IOException, GeneralSecurityException {
+        replace(trustStore, out -> out.write(pem.getBytes(StandardCharsets.US_ASCII)));
+    }
+
+    /** Opens a JDK TLS socket with the same certificates and verification as ZooKeeper's client. */
+    public SSLSocket connect(HostPort server, int timeoutMs) throws IOException {
+        Socket plain = new WriteErrorIgnoringSocket();
+        try {
+            plain.setSoTimeout(timeoutMs);
+            plain.connect(server.resolve(), timeoutMs);
+            SSLSocket socket = (SSLSocket)
+                    tls.context().getSocketFactory().createSocket(plain, server.host(), server.port(), true);
+            if (settings.files().verify()) {
+                SSLParameters parameters = socket.getSSLParameters();
+                parameters.setEndpointIdentificationAlgorithm("HTTPS");
+                socket.setSSLParameters(parameters);
+            }
+            socket.startHandshake();
+            return socket;
+        } catch (IOException | RuntimeException e) {
+            plain.close();
+            throw e;
+        }
+    }
+
+    public void configure(ZKClientConfig config) {
+        config.setProperty(ZKClientConfig.SECURE_CLIENT, "true");
+        config.setProperty(ZKClientConfig.ZOOKEEPER_CLIENT_CNXN_SOCKET, "org.apache.zookeeper.ClientCnxnSocketNetty");
+        config.setProperty("zookeeper.ssl.enabledProtocols", "TLSv1.3,TLSv1.2");
+        config.setProperty(
+                "zookeeper.ssl.hostnameVerification",
+                Boolean.toString(settings.files().verify()));
+        // FIPS mode makes the JDK verify host names, which avoids the reverse DNS lookups of ZooKeeper's verifier.
+        config.setProperty("zookeeper.fips-mode", "true");
+        keyStore().ifPresent(file -> {
+            config.setProperty("zookeeper.ssl.keyStore.location", file.toString());
+            config.setProperty("zookeeper.ssl.keyStore.password", password);
+            config.setProperty("zookeeper.ssl.keyStore.type", "PKCS12");
+        });
+        trustStore().ifPresent(file -> {
+            config.setProperty("zookeeper.ssl.trustStore.location", file.toString());
+            config.setProperty("zookeeper.ssl.trustStore.type", "PEM");
+        });
+    }
+}

@@ -1,0 +1,213 @@
+package org.pgregent.dcs.zookeeper.embedded;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.VarHandle;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import javax.security.sasl.SaslException;
+import org.apache.zookeeper.common.X509Exception;
+import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
+import org.apache.zookeeper.server.quorum.Leader;
+import org.apache.zookeeper.server.quorum.QuorumCnxManager;
+import org.apache.zookeeper.server.quorum.QuorumCnxManager.Message;
+import org.apache.zookeeper.server.quorum.QuorumPeer;
+import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthLearner;
+import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthServer;
+import org.apache.zookeeper.server.quorum.auth.QuorumAuthLearner;
+import org.apache.zookeeper.server.quorum.auth.QuorumAuthServer;
+import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthLearner;
+import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
+import org.apache.zookeeper.server.quorum.flexible.QuorumVerifier;
+
+/**
+ * A ZooKeeper server that does not vote while it has no data (epoch 0), unless no server has any. Example: the last
+ * writes are on servers 1 and 3, 1 is down, and 3 loses its disk. If 3 voted, it would form a majority with 2, and
+ * those writes would be lost. To keep it from voting, this class withholds the incoming votes of servers that are still
+ * looking for a leader. Other votes are delivered, so the server can follow a leader that is already elected.
+ */
+final class DataAwarePeer extends QuorumPeer {
+
+    // A vote message starts with: int state, long leader, long zxid.
+    private static final int LOOKING = 0;
+    private static final int ZXID = Integer.BYTES + Long.BYTES;
+    private static final VarHandle SENDER = field("sid", long.class);
+    private static final VarHandle CONTENT = field("buffer", ByteBuffer.class);
+
+    /** New ZooKeeper epochs are the seconds since this instant. They fit into an epoch's 31 bits until 2088. */
+    private static final Instant EPOCH_0 = Instant.parse("2020-01-01T00:00:00Z");
+
+    /** Why an empty server does not vote: the IDs of the servers known to have data, and of those not responding. */
+    record Abstention(Set<Long> withData, Set<Long> unreachable) {}
+
+    private final EmbeddedSettings settings;
+    private final boolean mayBootstrap;
+
+    /**
+     * The latest election vote from each server (this one too) that is held back while this server has no data. This
+     * map is also the lock for {@link #allowed}.
+     */
+    private final Map<Long, Message> withheld = new TreeMap<>();
+
+    private boolean allowed;
+
+    /**
+     * {@code mayBootstrap} lets this server found a new ensemble if all votes come from servers without data. It must
+     * be false if there is any sign of an existing ensemble, because votes can be stale: a reconnecting server resends
+     * its last vote, which may date from its first start, when it had no data.
+     */
+    DataAwarePeer(EmbeddedSettings settings, boolean mayBootstrap) throws SaslException {
+        this.settings = settings;
+        this.mayBootstrap = mayBootstrap;
+    }
+
+    /** Creates the election connection manager, which withholds incoming votes while this server has no data. */
+    @Override
+    public QuorumCnxManager createCnxnManager() {
+        boolean login = settings.peerPassword().isPresent();
+        QuorumAuthServer server;
+        QuorumAuthLearner learner;
+        try {
+            server = login
+                    ? new SaslQuorumAuthServer(true, QuorumJaasConfiguration.SERVER, Set.of())
+                    : new NullQuorumAuthServer();
+            learner = login
+                    ? new SaslQuorumAuthLearner(true, quorumServicePrincipal, QuorumJaasConfiguration.LEARNER)
+                    : new NullQuorumAuthLearner();
+        } catch (SaslException e) {
+            throw new UncheckedIOException(e);
+        }
+        int timeout = getTickTime() * getSyncLimit();
+        return new QuorumCnxManager(
+                this,
+                getMyId(),
+                getView(),
+                server,
+                learner,
+                timeout,
+                getQuorumListenOnAllIPs(),
+                quorumCnxnThreadsSize,
+                login) {
+            @Override
+            public void addToRecvQueue(Message message) {
+                if (!withholds(message)) {
+                    super.addToRecvQueue(message);
+                }
+            }
+        };
+    }
+
+    private boolean withholds(Message message) {
+        synchronized (withheld) {
+            if (mayVote() || content(message).getInt(0) != LOOKING) {
+                return false;
+            }
+            withheld.put((long) SENDER.get(message), message);
+            if (mayBootstrap
+                    && abstention()
+                            .filter(doubt -> doubt.withData().isEmpty()
+                                    && doubt.unreachable().isEmpty())
+                            .isPresent()) {
+                enableVoting();
+            }
+            return true;
+        }
+    }
+
+    private boolean mayVote() {
+        try {
+            return allowed || getLearnerType() == LearnerType.OBSERVER || getCurrentEpoch() > 0;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    /**
+     * Returns why this server, which has no data, is not voting in the current ZooKeeper leader election. Returns empty
+     * if it may vote, if no election is running, or if the servers with data form a majority without it.
+     */
+    Optional<Abstention> abstention() {
+        synchronized (withheld) {
+            if (withheld.isEmpty() || getPeerState() != ServerState.LOOKING || mayVote()) {
+                return Optional.empty();
+            }
+            QuorumVerifier voters = getQuorumVerifier();
+            Set<Long> withData = new TreeSet<>();
+            withheld.forEach((server, vote) -> {
+                if (content(vote).getLong(ZXID) > 0) {
+                    withData.add(server);
+                }
+            });
+            Set<Long> silent = new TreeSet<>();
+            Set<Long> full = new TreeSet<>();
+            for (long server : voters.getVotingMembers().keySet()) {
+                boolean answers = withheld.containsKey(server)
+                        && (server == getMyId() || getQuorumCnxManager().connectedToPeer(server));
+                if (!answers) {
+                    silent.add(server);
+                } else if (withData.contains(server)) {
+                    full.add(server);
+                }
+            }
+            return voters.containsQuorum(full) ? Optional.empty() : Optional.of(new Abstention(withData, silent));
+        }
+    }
+
+    private void enableVoting() {
+        synchronized (withheld) {
+            allowed = true;
+            withheld.values().forEach(getQuorumCnxManager()::addToRecvQueue);
+            withheld.clear();
+        }
+    }
+
+    /** Enables voting although this server is empty and other servers may have data. */
+    void voteWithoutData() {
+        try {
+            raiseEpoch();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        enableVoting();
+    }
+
+    @Override
+    protected Leader makeLeader(FileTxnSnapLog data) throws IOException, X509Exception {
+        if (getCurrentEpoch() == 0) {
+            raiseEpoch();
+        }
+        return super.makeLeader(data);
+    }
+
+    /**
+     * Raises the accepted epoch to the current time in seconds, so that a new ensemble's epoch exceeds all earlier
+     * ones. Example: servers 1 and 2 lose their disks and bootstrap a new ensemble, then server 3 returns with old
+     * data. If its epoch were higher than theirs, it would become the leader, and all newer writes would be lost.
+     */
+    private void raiseEpoch() throws IOException {
+        setAcceptedEpoch(Math.max(
+                getAcceptedEpoch(), Duration.between(EPOCH_0, Instant.now()).toSeconds()));
+    }
+
+    private static ByteBuffer content(Message message) {
+        return (ByteBuffer) CONTENT.get(message);
+    }
+
+    /** Accesses a field of an election message by reflection, because ZooKeeper has no public accessors for it. */
+    private static VarHandle field(String name, Class<?> type) {
+        try {
+            return MethodHandles.privateLookupIn(Message.class, MethodHandles.lookup())
+                    .findVarHandle(Message.class, name, type);
+        } catch (ReflectiveOperationException e) {
+            throw new IllegalStateException(
+                    "unsupported ZooKeeper version: cannot access QuorumCnxManager.Message." + name, e);
+        }
+    }
+}

@@ -1,0 +1,333 @@
+package org.pgregent.dcs.zookeeper.embedded;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.pgregent.dcs.zookeeper.ServerStatus;
+import org.pgregent.dcs.zookeeper.ZooKeeperTls;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a
+ * port conflict, a full disk or a thread's death, a server often hangs instead of exiting. So it is also restarted if
+ * its client port does not respond, or if it does not serve although a majority of the servers does.
+ */
+public final class EmbeddedServerSupervisor {
+
+    private static final Logger LOG = LoggerFactory.getLogger(EmbeddedServerSupervisor.class);
+
+    private static final Duration CHECK_INTERVAL = Duration.ofSeconds(1);
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration SILENT_MAX = Duration.ofSeconds(10);
+    private static final Duration START_MAX = Duration.ofSeconds(30);
+    private static final Duration IDLE_MAX = Duration.ofSeconds(20);
+    private static final Duration RECONCILE_EVERY = Duration.ofSeconds(2);
+    private static final Duration BACKOFF_MIN = Duration.ofSeconds(1);
+    private static final Duration BACKOFF_MAX = Duration.ofSeconds(30);
+
+    private final EmbeddedSettings settings;
+    private final Optional<ZooKeeperTls> tls;
+    private final QuorumMembership membership;
+    private final QuorumFiles files;
+    private final CountDownLatch closing = new CountDownLatch(1);
+    private final Thread thread = new Thread(this::run, "zookeeper-peer-watch");
+    private EmbeddedPeer peer;
+    private Duration backoff = BACKOFF_MIN;
+    private QuorumMembership.State membershipState = QuorumMembership.State.PENDING;
+    private boolean lastStartFailed;
+    private String refusal = "";
+    private Optional<DataAwarePeer.Abstention> abstention = Optional.empty();
+    private Optional<DataAwarePeer.Abstention> loggedAbstention = Optional.empty();
+    private boolean serving;
+    private boolean answered;
+    private long reconciledNanos;
+    private long servedNanos;
+    private long answeredNanos;
+
+    private EmbeddedServerSupervisor(EmbeddedSettings settings) {
+        this.settings = settings;
+        this.tls = settings.tlsFiles("peer-tls");
+        this.membership = new QuorumMembership(settings, tls);
+        this.files = new QuorumFiles(settings.dataDir(), settings.dataDir());
+        thread.setDaemon(true);
+    }
+
+    /** Starts the supervisor thread. Does not wait for the server, which may need a long time to reach a quorum. */
+    public static EmbeddedServerSupervisor start(EmbeddedSettings settings) {
+        EmbeddedServerSupervisor watch = new EmbeddedServerSupervisor(settings);
+        watch.thread.start();
+        return watch;
+    }
+
+    private void run() {
+        try {
+            do {
+                checkSafely();
+            } while (!closing.await(CHECK_INTERVAL.toMillis(), TimeUnit.MILLISECONDS));
+            if (peer != null) {
+                peer.close();
+            }
+        } catch (InterruptedException e) {
+            LOG.debug("The supervisor thread of the embedded ZooKeeper server was interrupted and exits", e);
+        }
+    }
+
+    private void checkSafely() throws InterruptedException {
+        try {
+            check();
+        } catch (RuntimeException e) {
+            LOG.error("The periodic check of embedded ZooKeeper server {} failed; retrying", settings.id(), e);
+        }
+    }
+
+    private void check() throws InterruptedException {
+        if (membershipState == QuorumMembership.State.REMOVED) {
+            return;
+        }
+        if (peer == null) {
+            startServer();
+            return;
+        }
+        refreshTls();
+        Optional<String> wrong = detectFailure();
+        if (wrong.isEmpty()) {
+            considerVote();
+            reconcile();
+            return;
+        }
+        lastStartFailed = true;
+        Optional<String> damage = peer.damage();
+        if (damage.isEmpty()) {
+            LOG.warn("Embedded ZooKeeper server {} has failed: {}; restarting it", settings.id(), wrong.get());
+        }
+        peer.close();
+        peer = null;
+        damage.ifPresent(this::replaceDamagedData);
+        if (!closing.await(backoff.toMillis(), TimeUnit.MILLISECONDS)) {
+            increaseBackoff();
+            startServer();
+        }
+    }
+
+    /**
+     * Handles corrupt ZooKeeper data files. They may hold acknowledged writes, so the server must not continue with
+     * only the readable part. If the other servers have a quorum, the files are moved aside and the server restarts
+     * empty; {@link DataAwarePeer} keeps it from voting until it has the leader's data. Otherwise the files may be the
+     * only copy, so they are kept until the operator decides.
+     */
+    private void replaceDamagedData(String damage) {
+        Set<Path> directories = new TreeSet<>(List.of(settings.dataDir(), settings.logDir()));
+        String problem = "Embedded ZooKeeper server %d cannot load its data from %s (%s)"
+                .formatted(settings.id(), directories, damage);
+        try {
+            if (!files.hasData()) {
+                LOG.warn("{}. Restarting the server, which is safe because it has never acknowledged a write", problem);
+            } else if (othersServe() || Files.exists(files.voteOverrideFile())) {
+                LOG.warn(
+                        "{}. The files were moved to the subdirectory {}, which you can delete once this server is in the quorum again."
+                                + " Restarting the server without data",
+                        problem,
+                        files.setDataAside(settings.logDir()));
+                backoff = BACKOFF_MIN;
+            } else {
+                LOG.warn(
+                        "{}, and the other servers have no majority without it. Start those that are down; this server then synchronizes from them. If they"
+                                + " cannot form a majority and you accept losing the writes that only this server has stored, run: touch {}",
+                        problem,
+                        files.voteOverrideFile());
+            }
+        } catch (IOException e) {
+            LOG.error("{}. Moving the damaged files to a subdirectory failed; will retry", problem, e);
+        }
+    }
+
+    private void startServer() throws InterruptedException {
+        try {
+            EmbeddedPeer.prepareDirectories(settings);
+            if (lastStartFailed) {
+                files.discardIncompleteSync();
+            }
+            QuorumMembership.StartDecision start = membership.start(lastStartFailed);
+            if (start.view().isEmpty()) {
+                postponeStart(start.reason());
+                return;
+            }
+            peer = EmbeddedPeer.start(settings, start.view().get(), start.mayBootstrap(), tls);
+            membershipState = QuorumMembership.State.PENDING;
+            answered = false;
+            servedNanos = System.nanoTime();
+            answeredNanos = servedNanos;
+            LOG.info(
+                    "Started embedded ZooKeeper server {} of the ensemble {} with client address {}",
+                    settings.id(),
+                    start.view().get().servers().keySet(),
+                    settings.own().client());
+        } catch (IOException | RuntimeException e) {
+            LOG.error(
+                    "Embedded ZooKeeper server {} failed to start; retrying in {} s",
+                    settings.id(),
+                    backoff.toSeconds(),
+                    e);
+            closing.await(backoff.toMillis(), TimeUnit.MILLISECONDS);
+            increaseBackoff();
+        }
+    }
+
+    private void postponeStart(String reason) throws InterruptedException {
+        if (!reason.equals(refusal)) {
+            LOG.warn("Embedded ZooKeeper server {} does not start: {}", settings.id(), reason);
+        }
+        refusal = reason;
+        closing.await(BACKOFF_MIN.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
+    private void refreshTls() {
+        if (tls.isPresent()) {
+            try {
+                tls.get().refresh();
+            } catch (IOException e) {
+                LOG.warn("Could not reload the embedded ZooKeeper server's certificate; keeping the old one", e);
+            }
+        }
+    }
+
+    /** Lets a server without data vote if an operator created {@code vote-without-data}; else logs why it waits. */
+    private void considerVote() {
+        Optional<DataAwarePeer.Abstention> now = peer.abstention();
+        boolean sameAsBefore = now.equals(abstention);
+        abstention = now;
+        // Delete vote-without-data even if the server already serves, so that it cannot apply to a later data loss.
+        if ((serving || now.isPresent()) && consumeVoteOverride()) {
+            now.ifPresent(given -> {
+                LOG.warn(
+                        "Embedded ZooKeeper server {} now votes although it has no data, because an operator created {}",
+                        settings.id(),
+                        files.voteOverrideFile());
+                peer.voteWithoutData();
+            });
+        } else if (now.isEmpty()) {
+            loggedAbstention = now;
+        } else if (!sameAsBefore) {
+            LOG.debug("The embedded ZooKeeper server has no data and is waiting for more servers to respond: {}", now);
+        } else if (!now.equals(loggedAbstention)) {
+            loggedAbstention = now;
+            logAbstention(now.get());
+        }
+    }
+
+    private void logAbstention(DataAwarePeer.Abstention given) {
+        if (given.withData().isEmpty()) {
+            LOG.info(
+                    "Embedded ZooKeeper server {} has no data and is waiting for the other servers: start servers {}; only if they are permanently lost, run: touch {}",
+                    settings.id(),
+                    given.unreachable(),
+                    files.voteOverrideFile());
+            return;
+        }
+        LOG.warn(
+                "Embedded ZooKeeper server {} has no data and does not vote: servers {} have data, but are not a majority; {}, run: touch {}",
+                settings.id(),
+                given.withData(),
+                given.unreachable().isEmpty()
+                        ? "to continue with their data"
+                        : "start servers " + given.unreachable() + "; only if their data is permanently lost",
+                files.voteOverrideFile());
+    }
+
+    private boolean consumeVoteOverride() {
+        try {
+            return Files.deleteIfExists(files.voteOverrideFile());
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private void reconcile() throws InterruptedException {
+        long now = System.nanoTime();
+        if (membershipState == QuorumMembership.State.SETTLED
+                && !peer.voters().isEmpty()
+                && !peer.voters().contains(settings.id())) {
+            membershipState = QuorumMembership.State.PENDING;
+        }
+        if (membershipState != QuorumMembership.State.PENDING
+                || !serving
+                || now - reconciledNanos < RECONCILE_EVERY.toNanos()) {
+            return;
+        }
+        membershipState = membership.reconcile();
+        reconciledNanos = System.nanoTime();
+        if (membershipState == QuorumMembership.State.REMOVED) {
+            LOG.warn(
+                    "Embedded ZooKeeper server {} was removed from the quorum and is stopping; its data in {} is no longer needed",
+                    settings.id(),
+                    settings.dataDir());
+            peer.close();
+            peer = null;
+        } else if (membershipState == QuorumMembership.State.SETTLED) {
+            LOG.info("Embedded ZooKeeper server {} is a voting member of the quorum {}", settings.id(), peer.voters());
+        }
+    }
+
+    private void increaseBackoff() {
+        Duration twice = backoff.multipliedBy(2);
+        backoff = twice.compareTo(BACKOFF_MAX) > 0 ? BACKOFF_MAX : twice;
+    }
+
+    private Optional<String> detectFailure() {
+        Optional<String> death = peer.failure();
+        if (death.isPresent()) {
+            return death;
+        }
+        long now = System.nanoTime();
+        ServerStatus status = ServerStatus.of(settings.own().client(), tls, PROBE_TIMEOUT);
+        serving = status == ServerStatus.SERVING;
+        answered |= status != ServerStatus.SILENT;
+        switch (status) {
+            case SERVING -> {
+                servedNanos = now;
+                answeredNanos = now;
+                backoff = BACKOFF_MIN;
+                lastStartFailed = false;
+            }
+            case WAITING -> answeredNanos = now;
+            case SILENT -> {
+                if (now - answeredNanos > (answered ? SILENT_MAX : START_MAX).toNanos()) {
+                    return Optional.of("the server does not respond on client port "
+                            + settings.own().client().port());
+                }
+            }
+        }
+        // Restart a server that is not serving only if the others have a quorum, so as not to disturb an election.
+        if (now - servedNanos > IDLE_MAX.toNanos() && othersServe()) {
+            return Optional.of("the server has not served requests for " + IDLE_MAX.toSeconds()
+                    + " s although the other servers have a quorum");
+        }
+        return Optional.empty();
+    }
+
+    private boolean othersServe() {
+        long serving = settings.servers().entrySet().stream()
+                .filter(entry -> entry.getKey() != settings.id())
+                .filter(entry -> ServerStatus.of(entry.getValue().client(), tls, PROBE_TIMEOUT) == ServerStatus.SERVING)
+                .count();
+        return serving > settings.servers().size() / 2;
+    }
+
+    public void close() {
+        closing.countDown();
+        try {
+            thread.join(Duration.ofSeconds(20).toMillis());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+}

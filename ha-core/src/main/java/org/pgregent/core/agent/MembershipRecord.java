@@ -1,0 +1,69 @@
+package org.pgregent.core.agent;
+
+import java.util.Optional;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Membership;
+import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.SystemId;
+import org.pgregent.core.port.Postgres;
+import org.pgregent.core.port.PostgresException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Records in the state directory which cluster this node belongs to. If the DCS loses its data, a standby needs this
+ * record to recreate the cluster's keys; without it, it may be following a primary that is unknown to this DCS.
+ */
+final class MembershipRecord {
+
+    private static final Logger LOG = LoggerFactory.getLogger(MembershipRecord.class);
+
+    private final Postgres postgres;
+    private final String prefix;
+    private boolean failureLogged;
+
+    /** The record includes the cluster's DCS path, so the node counts as new after a change of scope or namespace. */
+    MembershipRecord(Postgres postgres, String basePath) {
+        this.postgres = postgres;
+        this.prefix = basePath + " ";
+    }
+
+    Membership read() {
+        Optional<String> note = postgres.recordedCluster();
+        Optional<SystemId> id = note.map(text -> text.substring(text.lastIndexOf(' ') + 1))
+                .filter(SystemId::isValid)
+                .map(SystemId::new);
+        boolean here = note.filter(text -> text.startsWith(prefix)).isPresent();
+        return new Membership(here ? id : Optional.empty(), here ? Optional.empty() : id, postgres.isCopied());
+    }
+
+    /** Writes the record once the local system identifier matches the one in the DCS. A failure is only logged. */
+    void update(ClusterView cluster, NodeView node) {
+        Optional<SystemId> id = node.postgres().systemId();
+        // Write no record if this node's files were copied from another machine and the leader key has this node's name
+        // but another lease: this machine may be a clone of the real leader.
+        boolean namesakeLeads = cluster.leader()
+                .filter(l -> l.name().equals(node.name())
+                        && !l.leaseId().equals(node.lease().id()))
+                .isPresent();
+        boolean takesPart = cluster.reachable()
+                && id.isPresent()
+                && id.equals(cluster.systemId())
+                && !(node.membership().copied() && namesakeLeads);
+        if (!takesPart
+                || id.equals(node.membership().here()) && !node.membership().copied()) {
+            return;
+        }
+        try {
+            postgres.recordCluster(prefix + id.get());
+            failureLogged = false;
+        } catch (PostgresException e) {
+            if (!failureLogged) {
+                LOG.warn(
+                        "Cannot record this node's cluster membership, so it cannot register the cluster again if the DCS loses its data: {}",
+                        e.getMessage());
+            }
+            failureLogged = true;
+        }
+    }
+}

@@ -1,0 +1,143 @@
+package org.pgregent.core.decide;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.ClusterView.LeaderView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.SystemId;
+import org.pgregent.core.model.Versioned;
+
+/**
+ * The observations of the DCS that are kept between HA cycles.
+ *
+ * @param seenNanos when the DCS last responded
+ * @param backNanos when the DCS came back after an outage long enough for all leases to have expired
+ * @param system the last system identifier seen in the /initialize key
+ * @param initialize the version of the /initialize key; empty if it held no system identifier at the last read
+ * @param ledWithoutStatus a node has been leader since the /status key went missing, so no lease from before the DCS
+ *     lost its data is left
+ * @param seenWithData another member that had data while the /initialize key was missing
+ */
+public record DcsMemory(
+        long seenNanos,
+        boolean unreachable,
+        Optional<Long> backNanos,
+        Optional<SystemId> system,
+        Optional<String> initialize,
+        Optional<Long> leaderlessSince,
+        Optional<NodeName> lastLeader,
+        boolean ledWithoutStatus,
+        Optional<IdleClaim> idleClaim,
+        Optional<NodeName> seenWithData)
+        implements Memory.Part {
+
+    /** An empty /initialize key for which no member is bootstrapping, and when it was first seen in that state. */
+    public record IdleClaim(String version, long sinceNanos) {}
+
+    static DcsMemory startingAt(long nanos) {
+        return new DcsMemory(
+                nanos,
+                false,
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                false,
+                Optional.empty(),
+                Optional.empty());
+    }
+
+    DcsMemory updated(Situation s) {
+        ClusterView cluster = s.cluster();
+        if (!cluster.reachable()) {
+            // Reset leaderlessSince, because another node may be leader unnoticed during the DCS outage.
+            return new DcsMemory(
+                    seenNanos,
+                    true,
+                    backNanos,
+                    system,
+                    initialize,
+                    Optional.empty(),
+                    lastLeader,
+                    ledWithoutStatus,
+                    idleClaim,
+                    seenWithData);
+        }
+        long now = s.now().monotonicNanos();
+        Optional<String> registered = cluster.initialize()
+                .filter(key -> cluster.systemId().isPresent())
+                .map(Versioned::version);
+        // A changed /initialize key means that the DCS lost its data, so restart the time without a leader. Example:
+        // the DCS is wiped twice while n1 hangs. n1 never sees that n2 led in between, yet n2 may still accept writes.
+        boolean lostData = initialize.isPresent() && !initialize.equals(registered);
+        Optional<Long> since = lostData ? Optional.empty() : leaderlessSince;
+        return new DcsMemory(
+                now,
+                false,
+                leasesEnded(s) ? Optional.of(now) : backNanos,
+                cluster.systemId().or(() -> system),
+                registered,
+                cluster.leader().isEmpty() ? since.or(() -> Optional.of(now)) : Optional.empty(),
+                cluster.leader().map(LeaderView::name).or(() -> lastLeader),
+                cluster.status().isEmpty()
+                        && !cluster.isBlank()
+                        && (ledWithoutStatus && !lostData || cluster.leader().isPresent()),
+                idleClaim(s),
+                seenWithData(s));
+    }
+
+    /** Returns another member that had a database while /initialize was missing, even if its key has since expired. */
+    private Optional<NodeName> seenWithData(Situation s) {
+        List<MemberView> members = s.cluster().members();
+        return members.stream()
+                .filter(m -> s.cluster().initialize().isEmpty() && !m.name().equals(s.me()) && m.hasData())
+                .map(MemberView::name)
+                .findFirst()
+                .or(() -> seenWithData.filter(
+                        name -> members.stream().noneMatch(m -> m.name().equals(name) && !m.hasData())));
+    }
+
+    /**
+     * Whether the DCS outage was long enough for leases to expire. Half the ttl suffices, because some clients abandon
+     * a lease before the DCS does. One loop_wait is subtracted, because the last renewal may be that much older than
+     * the last read.
+     */
+    private boolean leasesEnded(Situation s) {
+        Duration unseen = s.now().since(seenNanos);
+        Duration enough = s.settings().ttl().dividedBy(2).minus(s.settings().loopWait());
+        return unreachable && unseen.compareTo(enough) >= 0;
+    }
+
+    /** Tracks an empty /initialize key while no member is bootstrapping. The key's creator may have died. */
+    private Optional<IdleClaim> idleClaim(Situation s) {
+        Optional<String> claim =
+                s.cluster().initialize().filter(i -> i.value().isEmpty()).map(i -> i.version());
+        // A running primary counts as bootstrapping too: Patroni publishes that role before it fills /initialize.
+        boolean worked = s.cluster().members().stream()
+                .anyMatch(m -> m.isInitializing() || m.reportsPrimary() && !m.reportsDown());
+        if (claim.isEmpty() || worked || claim.equals(s.node().claim())) {
+            return Optional.empty();
+        }
+        return idleClaim
+                .filter(known -> known.version().equals(claim.get()))
+                .or(() -> Optional.of(new IdleClaim(claim.get(), s.now().monotonicNanos())));
+    }
+
+    public DcsMemory withLeaderlessSince(long nanos) {
+        return new DcsMemory(
+                seenNanos,
+                unreachable,
+                backNanos,
+                system,
+                initialize,
+                Optional.of(nanos),
+                lastLeader,
+                ledWithoutStatus,
+                idleClaim,
+                seenWithData);
+    }
+}

@@ -1,0 +1,47 @@
+package org.pgregent.core.decide;
+
+import java.time.Duration;
+
+final class SleepCalculator {
+
+    /** The minimum sleep after an HA cycle without an action, to prevent a busy loop. */
+    private static final Duration SHORTEST_WAIT = Duration.ofMillis(20);
+
+    private static final Duration WHILE_CLIENTS_WAIT = Duration.ofMillis(500);
+
+    private SleepCalculator() {}
+
+    /** Limits the sleep so that the agent wakes in time to renew its lease or to stop PostgreSQL. */
+    static Duration sleep(Situation s, Action action, Memory next, Duration atMost) {
+        long now = s.now().monotonicNanos();
+        Duration sleep = shorter(atMost, s.longestSleep());
+        if (s.iLead()) {
+            sleep = shorter(
+                    sleep,
+                    s.now()
+                            .until(next.leader().lastRenewal().orElse(now)
+                                    + s.longestSleep().toNanos()));
+        }
+        if (s.node().mayBeWritable() && s.writeRight().exists()) {
+            sleep = shorter(sleep, s.writeRight().leftAt(now));
+        }
+        sleep = whileStandbysCatchUp(s, next, sleep);
+        Duration least = action instanceof Action.Wait ? SHORTEST_WAIT : Duration.ZERO;
+        return sleep.compareTo(least) < 0 ? least : sleep;
+    }
+
+    /** Shortens the sleep to poll for standbys that connect or catch up. Polling slows down over time. */
+    private static Duration whileStandbysCatchUp(Situation s, Memory next, Duration sleep) {
+        Duration most = s.postgres().sync().clientsHeld() ? shorter(sleep, WHILE_CLIENTS_WAIT) : sleep;
+        return next.sync()
+                .primarySince()
+                .map(at -> next.sync().changedNanos())
+                .or(next.standby()::cloneRunsSince)
+                .map(at -> shorter(most, s.now().since(at).dividedBy(2).plus(SHORTEST_WAIT)))
+                .orElse(sleep);
+    }
+
+    private static Duration shorter(Duration a, Duration b) {
+        return a.compareTo(b) <= 0 ? a : b;
+    }
+}

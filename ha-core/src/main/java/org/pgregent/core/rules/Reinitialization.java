@@ -1,0 +1,75 @@
+package org.pgregent.core.rules;
+
+import java.util.Optional;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeRequest;
+import org.pgregent.core.model.NodeRequest.Submitted;
+import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.Upstream;
+
+/** Implements {@code regentctl reinit}, allowed only if another node leads and this one cannot accept writes. */
+final class Reinitialization {
+
+    private static final String NO_LEADER = "Cluster has no leader, can not reinitialize";
+
+    private Reinitialization() {}
+
+    static Optional<Decision> handleRequest(Situation s) {
+        for (Submitted placed : s.node().requests()) {
+            if (placed.request() instanceof NodeRequest.Reinitialize request) {
+                return handleRequest(s, placed.id(), request);
+            }
+        }
+        return Optional.empty();
+    }
+
+    private static Optional<Decision> handleRequest(Situation s, long id, NodeRequest.Reinitialize request) {
+        Optional<String> refusal = refusal(s, request);
+        if (refusal.isPresent()) {
+            return Restarts.reply(s, id, false, refusal.get(), s.memory());
+        }
+        Upstream source = (request.fromLeader() ? Optional.<MemberView>empty() : Bootstrap.chooseCloneSource(s))
+                .or(s::leaderMember)
+                .flatMap(MemberView::asUpstream)
+                .orElseThrow();
+        return s.start(
+                new Action.Reinitialize(source, id),
+                "reinitializing on request: replacing the data directory with a clone of '%s'"
+                        .formatted(source.name()));
+    }
+
+    private static Optional<String> refusal(Situation s, NodeRequest.Reinitialize request) {
+        if (s.node().shutdownRequested()) {
+            return Optional.of("this agent is shutting down");
+        }
+        if (!s.cluster().reachable() || s.nobodyLeads()) {
+            return Optional.of(NO_LEADER);
+        }
+        if (!s.anotherLeads()) {
+            return Optional.of("I am the leader, can not reinitialize");
+        }
+        // Require a running leader, because otherwise the local data may be the only copy.
+        if (!s.leaderIsUp() || s.leaderMember().flatMap(MemberView::asUpstream).isEmpty()) {
+            return Optional.of(NO_LEADER);
+        }
+        if (s.node().mayBeWritable()) {
+            return Optional.of("PostgreSQL on this node may be accepting writes, can not reinitialize");
+        }
+        return s.node()
+                .runningTask()
+                .filter(task -> !request.force())
+                .map(task -> task.kind().description() + " already in progress");
+    }
+
+    /** Cancels a reinit before it deletes data if the leader is gone or unknown: this may be the only copy. */
+    static Optional<Decision> cancelWithoutLeader(Situation s) {
+        if (!s.node().isRunning(TaskKind.REINITIALIZE) || !s.hasData() || s.anotherLeads()) {
+            return Optional.empty();
+        }
+        String why = s.cluster().reachable() ? "the cluster no longer has a leader" : "the DCS is not accessible";
+        return s.then(new Action.CancelTask(), why + ": canceling the reinit and keeping the data directory");
+    }
+}

@@ -1,0 +1,151 @@
+package org.pgregent.core.decide;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.io.InputStream;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.rules.RuleBook;
+import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.DcsSnapshot.Entry;
+import org.pgregent.dcs.spi.Version;
+
+/**
+ * Fuzzes the contents of the DCS, which operators and other programs also write to. If a malformed value made the
+ * decision logic throw, every agent would stop its PostgreSQL.
+ */
+class DcsFuzzTest {
+
+    private static final String BASE = "/service/bench";
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final Decider DECIDER = new Decider(RuleBook.RULES);
+
+    private static final List<@Nullable Object> UNEXPECTED_VALUES = Collections.unmodifiableList(Arrays.asList(
+            null,
+            -1,
+            0,
+            1.5,
+            Long.MAX_VALUE,
+            Long.MIN_VALUE,
+            0xFFFF_FFFFL,
+            BigInteger.ONE.shiftLeft(64).add(BigInteger.ONE),
+            new BigDecimal("1e400"),
+            true,
+            "",
+            " ",
+            "n1",
+            "a/b",
+            "postgres://h:99999/ü?",
+            "1" + " ".repeat(50),
+            List.of(),
+            Map.of(),
+            Collections.singletonList(null),
+            Collections.singletonMap("n1", null),
+            List.of(Map.of("name", List.of())),
+            Map.of("", List.of(1))));
+
+    private static final List<String> NOT_JSON =
+            List.of("", " ", "null", "[null]", "7", "{", "a:b", "\"", "[".repeat(900));
+
+    private final Random random = new Random(20_261_223);
+
+    @Test
+    void malformedDcsValuesNeverMakeADecisionThrow() throws IOException {
+        ClusterLayout layout = new ClusterLayout(BASE);
+        List<Map<String, String>> stores = new ArrayList<>();
+        for (String name : List.of("01-three-nodes", "05-quorum", "06-failsafe-and-permanent-slot", "07-scheduled")) {
+            stores.add(captured(name));
+        }
+        List<ScenariosTest.ScenarioCase> stories = ScenariosTest.cases();
+        for (int i = 0; i < 10_000; i++) {
+            Map<String, String> store = new TreeMap<>(stores.get(i % stores.size()));
+            for (int changes = random.nextInt(4); changes >= 0; changes--) {
+                List<String> keys = List.copyOf(store.keySet());
+                store.compute(keys.get(random.nextInt(keys.size())), (key, value) -> corrupt(String.valueOf(value)));
+            }
+            ScenariosTest.ScenarioCase story = stories.get(random.nextInt(stories.size()));
+            assertThatCode(() -> {
+                        ClusterView view = layout.parse(snapshot(store), Scenario.NOW);
+                        Scenario.parse(story.situation()).decide(DECIDER, view);
+                    })
+                    .as("%s with %s", story.situation(), store)
+                    .doesNotThrowAnyException();
+        }
+    }
+
+    private String corrupt(String text) {
+        if (random.nextInt(10) == 0) {
+            return NOT_JSON.get(random.nextInt(NOT_JSON.size()));
+        }
+        try {
+            return JSON.writeValueAsString(corrupt(JSON.readValue(text, Object.class), true));
+        } catch (IOException notJson) {
+            return random.nextBoolean() ? text : String.valueOf(unexpectedValue());
+        }
+    }
+
+    /** Returns a copy of the JSON value in which one random element is replaced by an unexpected value. */
+    private @Nullable Object corrupt(@Nullable Object value, boolean top) {
+        if (!top && random.nextInt(3) == 0) {
+            return unexpectedValue();
+        }
+        if (value instanceof Map<?, ?> map && !map.isEmpty()) {
+            Map<Object, @Nullable Object> copy = new LinkedHashMap<>(map);
+            Object key = List.copyOf(map.keySet()).get(random.nextInt(map.size()));
+            copy.put(key, corrupt(map.get(key), false));
+            return copy;
+        }
+        if (value instanceof List<?> list && !list.isEmpty()) {
+            List<@Nullable Object> copy = new ArrayList<>(list);
+            int at = random.nextInt(list.size());
+            copy.set(at, corrupt(list.get(at), false));
+            return copy;
+        }
+        return unexpectedValue();
+    }
+
+    private @Nullable Object unexpectedValue() {
+        return UNEXPECTED_VALUES.get(random.nextInt(UNEXPECTED_VALUES.size()));
+    }
+
+    private static DcsSnapshot snapshot(Map<String, String> store) {
+        TreeMap<String, Entry> entries = new TreeMap<>();
+        store.forEach((key, value) -> entries.put(
+                key, new Entry(value.getBytes(StandardCharsets.UTF_8), new Version("1"), Optional.of("lease-1"))));
+        return new DcsSnapshot(entries);
+    }
+
+    /** Loads a captured DCS snapshot and gives it the system identifier that the scenarios use. */
+    private static Map<String, String> captured(String situation) throws IOException {
+        try (InputStream in = DcsFuzzTest.class.getResourceAsStream("/captured/" + situation + ".json")) {
+            Map<String, String> store = new TreeMap<>();
+            JSON.readTree(in)
+                    .properties()
+                    .forEach(
+                            e -> store.put(e.getKey(), e.getValue().get("value").asText()));
+            store.put(BASE + "/initialize", Scenario.ID);
+            store.put(
+                    BASE + "/history",
+                    "[[1,25149760,\"no recovery target specified\",\"2026-01-01T00:00:00+00:00\",\"n1\"]]");
+            assertThat(store).containsKey(BASE + "/status");
+            return store;
+        }
+    }
+}

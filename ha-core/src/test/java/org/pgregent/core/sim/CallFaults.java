@@ -1,0 +1,190 @@
+package org.pgregent.core.sim;
+
+import java.util.Comparator;
+import java.util.Optional;
+import java.util.SplittableRandom;
+
+/**
+ * Injects faults during the agent's calls to the DCS, PostgreSQL and the guard, most often where a crash or freeze does
+ * most harm.
+ */
+final class CallFaults {
+
+    private static final long SECOND = 1_000_000_000L;
+
+    private final SimCluster cluster;
+    private final Faults faults;
+    private final SplittableRandom chance;
+
+    CallFaults(SimCluster cluster, Faults faults, SplittableRandom chance) {
+        this.cluster = cluster;
+        this.faults = faults;
+        this.chance = chance;
+    }
+
+    private boolean does(Fault fault) {
+        return cluster.setup().faults().contains(fault);
+    }
+
+    /**
+     * May crash or freeze the agent. Called at the beginning and end of every simulated DCS, PostgreSQL or guard call.
+     */
+    void at(SimNode node, SimProcess process, String call) {
+        if (!faults.isOn() || !process.isAlive()) {
+            return;
+        }
+        boolean matters = call.equals("promote")
+                || call.equals("start primary")
+                || call.endsWith("/leader")
+                || call.startsWith("guard: arm")
+                || call.equals("renew")
+                || call.equals("stop")
+                || call.equals("revoke");
+        if (call.equals("put /service/sim/initialize")
+                && faults.mistakes().wipedSince(10 * SECOND)
+                && node.guard().isSound()
+                && chance.nextInt(4) == 0) {
+            // The agent is recreating the /initialize key after the DCS lost its data, and has not reacquired the
+            // leader key yet. Crash it now: only the guard process then knows when this primary must stop accepting
+            // writes.
+            cluster.trace().add(node.name(), "at: " + call);
+            faults.crash(node);
+        }
+        if (call.equals("initdb") && does(Fault.AGENT_CRASH) && chance.nextInt(8) == 0) {
+            // Keep the agent down for so long that the other nodes consider its claim of the /initialize key abandoned.
+            Faults.restartAfter(node, 3 * cluster.setup().ttl().toNanos());
+        }
+        if (call.equals("put /service/sim/leader")
+                && cluster.dcs().holder().isEmpty()
+                && does(Fault.FREEZE_BETWEEN_CALLS)
+                && chance.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) {
+            freezeElectionWinner(node);
+        } else if (does(Fault.FREEZE_BETWEEN_CALLS) && chance.nextInt(matters ? 150 : 4000) == 0) {
+            faults.freeze(node, cluster.scheduler().now() + faults.duration(), " at: " + call);
+        }
+        if (does(Fault.MACHINE_STALL) && chance.nextInt(matters ? 100 : 4000) == 0) {
+            faults.stall(node);
+        }
+        if (does(Fault.CRASH_BETWEEN_CALLS)
+                && chance.nextInt(matters ? 300 : 8000) == 0
+                && node.guard().isSound()) {
+            cluster.trace().add(node.name(), "at: " + call);
+            faults.crash(node);
+        }
+    }
+
+    /**
+     * Freezes a node that has won the election, before it acquires the leader key. Another node may become leader in
+     * the meantime. That leader's agent is then shut down or its key is deleted, so that the frozen node resumes with
+     * an outdated decision and finds the leader key free.
+     */
+    private void freezeElectionWinner(SimNode node) {
+        long seconds = 4 + chance.nextLong(8);
+        faults.freeze(node, cluster.scheduler().now() + seconds * SECOND, " with the race won");
+        if (does(Fault.LEADER_KEY_DELETED) && chance.nextBoolean()) {
+            // Delete the leader key just before the frozen node resumes, so that this node acquires the key while
+            // another node is still primary.
+            cluster.scheduler().after(seconds * SECOND - SECOND / 1000, () -> {
+                if (faults.isOn()) {
+                    faults.mistakes().deleteLeaderKey();
+                }
+            });
+            return;
+        }
+        cluster.scheduler().after((seconds - 2) * SECOND, () -> cluster.primary()
+                .filter(other -> other != node && faults.isOn())
+                .ifPresent(SimNode::shutDownAgent));
+    }
+
+    /**
+     * Called when a promotion begins. Randomly injects a fault, such as an agent crash. If the promotion outlasts the
+     * lease, the restarted agent must detect the pending promotion even without the DCS. Otherwise PostgreSQL would
+     * become primary while another node is the leader.
+     */
+    void promotionBegins(SimNode node, long nanos) {
+        long ttl = cluster.setup().ttl().toNanos();
+        boolean outlivesTheLease = nanos > ttl;
+        if (cluster.syncGuarantee().isActive() && does(Fault.NODE_CRASH) && chance.nextInt(3) == 0) {
+            crashSoonAfterPromotion(node);
+        }
+        if (faults.isOn() && outlivesTheLease && does(Fault.PAUSE) && chance.nextBoolean()) {
+            faults.pause();
+            cluster.scheduler().after(ttl, () -> {
+                if (faults.isOn() && node.postgres().promoting) {
+                    faults.mistakes().deleteLeaderKey();
+                }
+            });
+        }
+        if (faults.isOn() && does(Fault.AGENT_CRASH) && chance.nextInt(outlivesTheLease ? 2 : 6) == 0) {
+            cluster.scheduler().after(chance.nextLong(SECOND), () -> {
+                if (faults.isOn() && node.postgres().promoting && node.process().isPresent()) {
+                    faults.crashBriefly(node, outlivesTheLease ? 3 * ttl : 0);
+                }
+            });
+        }
+    }
+
+    /**
+     * Called before a machine crashes. If that is the primary in synchronous mode, may also crash the standby with the
+     * most WAL, briefly or for a long time.
+     */
+    void maybeCrashBestStandbyToo(SimNode victim) {
+        if (!cluster.syncGuarantee().isActive() || !victim.postgres().acceptsWrites() || chance.nextBoolean()) {
+            return;
+        }
+        long down = chance.nextBoolean() ? 0 : 3 * cluster.setup().ttl().toNanos() + 20 * SECOND;
+        cluster.nodes().stream()
+                .filter(node -> node.postgres().streaming)
+                .max(Comparator.comparing(node -> node.postgres().wal.lsn()))
+                .ifPresent(best -> faults.crashMachine(best, cluster.scheduler().now() + down));
+    }
+
+    /**
+     * Crashes the new primary's machine within 6 s, and then starts the agents of all other nodes. The next election
+     * may thus include a former primary, which may have WAL that was never acknowledged.
+     */
+    private void crashSoonAfterPromotion(SimNode node) {
+        cluster.scheduler().after(chance.nextLong(6 * SECOND), () -> {
+            if (faults.isOn()) {
+                long back = chance.nextLong(cluster.setup().ttl().toNanos() / 2);
+                cluster.nodes().stream().filter(other -> other != node).forEach(other -> cluster.scheduler()
+                        .after(back, other::startAgent));
+                faults.crashMachine(node, cluster.scheduler().now() + 2 * faults.duration());
+            }
+        });
+    }
+
+    /**
+     * Returns a random network delay for a write of the /sync key, and cuts the leader off from standbys until that
+     * write arrives.
+     */
+    long syncWriteDelay(SimNode leader) {
+        if (!faults.isOn() || !does(Fault.LATE_WRITES) || chance.nextInt(4) != 0) {
+            return 0;
+        }
+        long late = chance.nextLong(cluster.setup().ttl().toNanos());
+        long arrival = cluster.scheduler().now() + late;
+        cluster.liveness().troubledUntil(arrival);
+        faults.cutNodes(leader, arrival + SECOND);
+        return late;
+    }
+
+    /**
+     * Randomly freezes the agent after it has decided to make PostgreSQL writable, but before it does so. The agent
+     * resumes when its lease is about to expire and the guard process has not acted yet, so the agent itself must
+     * abandon the action.
+     */
+    void beforeWritable(SimNode node, SimProcess process) {
+        Optional<Long> stopAt = node.guard().stopAtNanos();
+        if (faults.isOn()
+                && process.isAlive()
+                && stopAt.isPresent()
+                && does(Fault.FREEZE_BETWEEN_CALLS)
+                && chance.nextInt(4) == 0) {
+            faults.freeze(
+                    node,
+                    node.clock().trueTime(stopAt.get()) + chance.nextLong(500_000_000L),
+                    " between a decision and its effect");
+        }
+    }
+}

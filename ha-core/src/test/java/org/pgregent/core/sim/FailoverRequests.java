@@ -1,0 +1,362 @@
+package org.pgregent.core.sim;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import org.pgregent.core.sim.Branch.Point;
+
+/**
+ * Writes valid and invalid switchover and failover requests to the /failover key, and checks how the agents carry them
+ * out.
+ */
+final class FailoverRequests {
+
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final String KEY = SimCluster.BASE + "/failover";
+    private static final long SECOND = 1_000_000_000L;
+
+    /**
+     * The time for which the /failover key must be unchanged before the checks apply, so that all nodes have seen the
+     * same request.
+     */
+    private static final long SETTLED = 5 * SECOND;
+
+    /** The states that pg_control shows for a primary, running or stopped. */
+    private static final Set<String> WRITERS = Set.of("in production", "shutting down", "shut down");
+
+    private record Request(Optional<String> leader, Optional<String> candidate, boolean scheduled) {}
+
+    /**
+     * A release of the leader key for a successor.
+     *
+     * @param lastAcknowledged the last write acknowledged before the key was released
+     * @param requested true if an operator requested the handover, false if the agent was shutting down
+     */
+    private record HandOver(SimNode from, long at, Optional<Point> lastAcknowledged, boolean requested) {}
+
+    private final SimCluster cluster;
+    private final TreeMap<String, Long> named = new TreeMap<>();
+    private final TreeMap<String, Long> unwanted = new TreeMap<>();
+    private final TreeMap<String, Long> forced = new TreeMap<>();
+    private long changedAt = -1000 * SECOND;
+    private Optional<HandOver> pending = Optional.empty();
+    private int handOvers;
+    private int completed;
+
+    FailoverRequests(SimCluster cluster) {
+        this.cluster = cluster;
+    }
+
+    /** Returns the number of requested switchovers and failovers in which the leader released its key. */
+    int handOvers() {
+        return handOvers;
+    }
+
+    int completed() {
+        return completed;
+    }
+
+    private Optional<Request> currentRequest() {
+        return cluster.dcs().text(KEY).flatMap(text -> {
+            try {
+                ObjectNode json = (ObjectNode) JSON.readTree(text);
+                Request order = new Request(
+                        Optional.ofNullable(json.get("leader")).map(n -> n.asText()),
+                        Optional.ofNullable(json.get("member")).map(n -> n.asText()),
+                        json.has("scheduled_at"));
+                return order.leader.isEmpty() && order.candidate.isEmpty() ? Optional.empty() : Optional.of(order);
+            } catch (JsonProcessingException broken) {
+                throw new IllegalStateException("the failover key is not JSON: " + text, broken);
+            }
+        });
+    }
+
+    /**
+     * Returns whether {@code node} may be promoted although {@code other} has more WAL. That is allowed if a request
+     * names {@code node} as the candidate or {@code other} as the leader to replace.
+     */
+    boolean mayPassOver(SimNode node, SimNode other) {
+        return named(node) || lately(unwanted, other);
+    }
+
+    /**
+     * Returns whether a request names this node as the candidate. A cancelled request still counts for one ttl, because
+     * the agent may act on it late.
+     */
+    boolean named(SimNode node) {
+        return lately(named, node);
+    }
+
+    private boolean lately(Map<String, Long> told, SimNode node) {
+        recordNamedNodes();
+        long since = told.getOrDefault(node.name(), -1000 * SECOND);
+        long slept = node.process().map(p -> p.frozenNanosSince(since)).orElse(0L);
+        return cluster.scheduler().now() - since - slept < cluster.setup().ttl().toNanos();
+    }
+
+    /**
+     * Records that the unscheduled request in the /failover key names its candidate and its leader at this time.
+     * {@link #named}, {@link #mayPassOver} and {@link #failedOverTo} use these times.
+     */
+    private void recordNamedNodes() {
+        currentRequest().filter(order -> !order.scheduled()).ifPresent(order -> {
+            long now = cluster.scheduler().now();
+            order.candidate().ifPresent(name -> named.put(name, now));
+            order.leader().ifPresent(name -> unwanted.put(name, now));
+            order.candidate().filter(name -> order.leader().isEmpty()).ifPresent(name -> forced.put(name, now));
+        });
+    }
+
+    // --- Operator requests ---
+
+    void submitRandom(SplittableRandom chance) {
+        recordNamedNodes();
+        if (!cluster.ledger().hadLeader()
+                || cluster.dcs().isOut()
+                || cluster.dcs().isElecting()) {
+            return;
+        }
+        Optional<String> leader = cluster.dcs().holder().map(SimDcsServer.Holder::node);
+        if (leader.isEmpty()) {
+            withoutLeader(chance);
+            return;
+        }
+        String candidate = other(leader.get(), chance);
+        switch (chance.nextInt(10)) {
+            case 0 -> write(Optional.empty(), Optional.empty(), Optional.empty());
+            case 1 -> write(Optional.of(candidate), Optional.of(leader.get()), Optional.empty());
+            case 2 -> write(leader, Optional.of("n9"), Optional.empty());
+            case 3, 4 -> write(Optional.empty(), Optional.of(candidate), Optional.empty());
+            case 5, 6 -> write(leader, Optional.empty(), Optional.empty());
+            case 7 -> {
+                long in = chance.nextLong(60 * SECOND);
+                String at =
+                        cluster.node(leader.get()).clock().wall().plusNanos(in).toString();
+                write(leader, Optional.of(candidate), Optional.of(at));
+            }
+            default -> write(leader, Optional.of(candidate), Optional.empty());
+        }
+    }
+
+    /**
+     * Requests a failover to a random node while there is no leader. In maintenance mode the request is skipped if a
+     * primary may still be running, because the guard process would not stop that primary.
+     */
+    private void withoutLeader(SplittableRandom chance) {
+        boolean mayRun = cluster.nodes().stream().anyMatch(n -> n.postgres().isPrimaryOrBecoming());
+        if (cluster.setup().hasOnlyHarmlessFaults() || cluster.operator().isPaused() && mayRun) {
+            return;
+        }
+        List<SimNode> nodes = cluster.nodes();
+        write(
+                Optional.empty(),
+                Optional.of(nodes.get(chance.nextInt(nodes.size())).name()),
+                Optional.empty());
+    }
+
+    /**
+     * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
+     * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
+     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss.
+     */
+    void failOverIfVotersCannotOpen() {
+        if (cluster.dcs().holder().isEmpty()
+                && currentRequest().isEmpty()
+                && cluster.nodes().stream().anyMatch(node -> node.postgres().awaitsSnapshot())) {
+            cluster.nodes().stream()
+                    .filter(node -> node.reports("may lack acknowledged commits"))
+                    .findFirst()
+                    .ifPresent(this::failOverTo);
+        }
+    }
+
+    void failOverTo(SimNode candidate) {
+        write(Optional.empty(), Optional.of(candidate.name()), Optional.empty());
+    }
+
+    private String other(String leader, SplittableRandom chance) {
+        List<String> others = cluster.nodes().stream()
+                .map(SimNode::name)
+                .filter(name -> !name.equals(leader))
+                .toList();
+        return others.get(chance.nextInt(others.size()));
+    }
+
+    private void write(Optional<String> leader, Optional<String> candidate, Optional<String> at) {
+        ObjectNode json = JSON.createObjectNode();
+        leader.ifPresent(name -> json.put("leader", name));
+        candidate.ifPresent(name -> json.put("member", name));
+        at.ifPresent(time -> json.put("scheduled_at", time));
+        cluster.trace().add("person", json.isEmpty() ? "cancels what was ordered" : "orders " + json);
+        changed();
+        cluster.liveness().disturbed();
+        cluster.dcs().operatorWrites(KEY, json.toString());
+        changed();
+    }
+
+    // --- Checks of the outcome ---
+
+    /** Records that the /failover key was changed or is about to be changed. */
+    void changed() {
+        changedAt = cluster.scheduler().now();
+        recordNamedNodes();
+    }
+
+    /**
+     * Checks that a successor has all WAL of a leader that released its key for a switchover or a clean agent shutdown.
+     */
+    void released(SimNode old) {
+        boolean ends = old.shutsDownWithSuccessor();
+        boolean wrote = WRITERS.contains(old.postgres().control);
+        // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a
+        // successor, because the /sync key protects the acknowledged commits. Skip the check in that case.
+        boolean timedOut = cluster.syncGuarantee().isActive() && cluster.setup().stopTimeout() > 0 && !old.handsOver();
+        if (!old.handsOver() && !(ends && wrote) || timedOut) {
+            return;
+        }
+        handOvers += ends ? 0 : 1;
+        Point end = old.postgres().wal;
+        boolean down =
+                old.postgres().control.equals("shut down") && !old.postgres().acceptsWrites();
+        // If the leader's agent is shutting down, it suffices that any member has all its WAL, so ignore the candidate
+        // in the /failover key.
+        Optional<Request> order = ends ? Optional.empty() : currentRequest();
+        Optional<String> candidate = settled() ? order.flatMap(Request::candidate) : Optional.empty();
+        boolean received = cluster.nodes().stream()
+                .filter(n -> n != old && candidate.map(n.name()::equals).orElse(true))
+                .anyMatch(n -> n.postgres().wal != null && end.isPrefixOf(n.postgres().wal));
+        if (!down || !received) {
+            cluster.violated(
+                    Invariant.HANDS_OVER_ALL,
+                    old.name() + " released the leader key " + (ends ? "at its end" : "for " + order) + " at " + end
+                            + ", '" + old.postgres().control + "', and no successor has it");
+        }
+        pending = Optional.of(
+                new HandOver(old, cluster.scheduler().now(), cluster.ledger().lastAcknowledged(), !ends));
+    }
+
+    /**
+     * Cancels the check of the current switchover or failover, because the DCS has lost its data, including the
+     * /failover key.
+     */
+    void dcsWiped() {
+        pending = Optional.empty();
+        changed();
+    }
+
+    private boolean settled() {
+        return cluster.scheduler().now() - changedAt > SETTLED;
+    }
+
+    /**
+     * Called when a node acquires the leader key. Reports a violation if the /failover key names another candidate that
+     * was available the whole time.
+     */
+    void taken(SimNode node) {
+        Optional<String> candidate =
+                currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
+        boolean inTime = pending.filter(HandOver::requested)
+                .map(p -> age(p) < cluster.setup().ttl().toNanos() - SETTLED)
+                .orElse(false);
+        boolean quiet =
+                cluster.faults().lastNetworkChange() < cluster.scheduler().now() - SETTLED;
+        // Do not check an agent that was frozen until recently, because it may act on a decision that it made before
+        // the freeze.
+        boolean awake = node.upNanos() > SETTLED;
+        if (!inTime
+                || !awake
+                || !settled()
+                || !quiet
+                || candidate.isEmpty()
+                || candidate.get().equals(node.name())) {
+            return;
+        }
+        for (SimNode other : cluster.nodes()) {
+            PgServer pg = other.postgres();
+            boolean there = other.name().equals(candidate.get())
+                    && !other.isForbidden()
+                    && !pg.isUnreadable()
+                    && cluster.scheduler().now() - Math.max(pg.silentUntil, pg.rejectsUntil) > SETTLED
+                    && other.upNanos() > SETTLED
+                    && pg.isReplica()
+                    && cluster.scheduler().now() - pg.startedAt > SETTLED
+                    && cluster.replication().reaches(node, other);
+            if (there && !pending.get().from().equals(node)) {
+                cluster.violated(
+                        Invariant.NAMED_LEADS,
+                        node.name() + " took the leader key, though " + other.name() + " was named and is there");
+            }
+        }
+    }
+
+    private long age(HandOver handOver) {
+        return cluster.scheduler().now() - handOver.at();
+    }
+
+    /**
+     * Checks that a node promoted within one ttl of a requested handover has every acknowledged write. After that time
+     * a normal leader election decides.
+     */
+    void becamePrimary(SimNode node) {
+        if (pending.isEmpty()) {
+            return;
+        }
+        HandOver handOver = pending.get();
+        pending = Optional.empty();
+        if (node != handOver.from() && handOver.requested()) {
+            completed++;
+        }
+        boolean lost = handOver.lastAcknowledged()
+                .map(last -> !last.isPrefixOf(node.postgres().wal))
+                .orElse(false);
+        if (lost
+                && handOver.requested()
+                && !failedOverTo(node)
+                && age(handOver) < cluster.setup().ttl().toNanos()) {
+            cluster.violated(
+                    Invariant.HANDS_OVER_ALL,
+                    node.name() + " is primary at " + node.postgres().wal + " after "
+                            + handOver.from().name()
+                            + " handed over, and the write acknowledged at "
+                            + handOver.lastAcknowledged().get() + " is gone");
+        }
+    }
+
+    /**
+     * Returns whether an operator recently requested a failover to this node. This is the only kind of request that may
+     * lose writes.
+     */
+    boolean failedOverTo(SimNode node) {
+        return lately(forced, node);
+    }
+
+    /** Returns whether an operator requested a failover to this node within three ttls, the longest delay of a write. */
+    boolean wasForcedLately(SimNode node) {
+        return failedOverTo(node)
+                || cluster.scheduler().now() - forced.getOrDefault(node.name(), -1000 * SECOND)
+                        < 3 * cluster.setup().ttl().toNanos();
+    }
+
+    /**
+     * Checks that there is a new primary within ttl + 60 s after a leader released its key for a successor. Applies
+     * only to runs whose faults are harmless, such as clean restarts.
+     */
+    void check() {
+        boolean late = pending.map(p -> age(p) > cluster.setup().ttl().toNanos() + 60 * SECOND)
+                .orElse(false);
+        if (late
+                && cluster.setup().hasOnlyHarmlessFaults()
+                && !cluster.operator().isPaused()) {
+            cluster.violated(
+                    Invariant.HAND_OVER_ENDS,
+                    "nobody is primary " + age(pending.get()) / SECOND + " s after "
+                            + pending.get().from().name() + " handed over");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+package org.pgregent.core.sim;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/**
+ * Tests a cluster whose DCS answers every request slowly for over ten minutes. Renewing a lease takes two round trips
+ * to the DCS, so it is delayed twice.
+ */
+class SlowDcsTest {
+
+    private static final long SECOND = 1_000_000_000L;
+    private static final long MILLI = 1_000_000L;
+
+    /** Each seed makes the DCS slow at a different point between two lease renewals. */
+    @ParameterizedTest
+    @CsvSource({"30,10,10,1700", "30,10,10,3000", "30,10,10,4800", "20,5,5,2400", "20,1,3,1400", "60,10,20,9000"})
+    void thePrimaryKeepsRunning(int ttl, int loopWait, int retryTimeout, int roundTripMillis) {
+        for (int seed = 1; seed <= 10; seed += 3) {
+            SimCluster cluster = new SimCluster(
+                    Setup.quiet(seed, ttl, loopWait, retryTimeout, 0), RealAgent::new, Mutant.NONE, true);
+            try {
+                cluster.begin();
+                cluster.scheduler().runUntil((120 + seed) * SECOND);
+                SimNode primary = cluster.primary().orElseThrow();
+                // Declare the cluster stable: from here on, the simulator fails the test if any postmaster exits.
+                cluster.ledger().settled();
+
+                cluster.faults().slowDcs(roundTripMillis * MILLI, 720 * SECOND);
+                cluster.scheduler().runUntil(780 * SECOND);
+
+                assertThat(cluster.primary()).contains(primary);
+                assertThat(cluster.healthProblem()).isEmpty();
+            } finally {
+                cluster.scheduler().close();
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"30,10,10,600", "30,10,10,2200", "30,10,10,3100", "20,1,3,1200", "20,4,7,1800", "60,10,20,6000"})
+    void aLostPrimaryIsReplaced(int ttl, int loopWait, int retryTimeout, int roundTripMillis) {
+        for (int seed = 1; seed <= 10; seed += 3) {
+            SimCluster cluster = new SimCluster(
+                    Setup.quiet(seed, ttl, loopWait, retryTimeout, 0), RealAgent::new, Mutant.NONE, true);
+            try {
+                cluster.begin();
+                cluster.scheduler().runUntil(120 * SECOND);
+                SimNode lost = cluster.primary().orElseThrow();
+                cluster.faults().slowDcs(roundTripMillis * MILLI, 720 * SECOND);
+                cluster.scheduler().runUntil((120 + 7 * (seed - 1)) * SECOND);
+
+                lost.crashMachine();
+                // No timing assertion is needed here: the simulator itself fails the test if the failover takes too
+                // long.
+                cluster.scheduler().runUntil(600 * SECOND);
+
+                assertThat(cluster.primary()).isPresent().get().isNotSameAs(lost);
+            } finally {
+                cluster.scheduler().close();
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+package org.pgregent.core.sim;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.TestFactory;
+
+/**
+ * Tests the deliberate bugs (mutants) in synchronous mode that few random seeds expose. Each has a scenario that the
+ * real agent passes and in which the faulty agent violates an invariant.
+ */
+class SyncScenariosTest {
+
+    private static final long SECOND = 1_000_000_000L;
+
+    private static final Setup QUORUM = Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0);
+
+    private interface Story {
+        void happen(SimCluster cluster, SimNode primary, List<SimNode> standbys);
+    }
+
+    private static final Map<String, Story> SCENARIOS = Map.of(
+            "sync-timeline", SyncScenariosTest::theFormerPrimaryHasAHigherLsn,
+            "sync-replay", SyncScenariosTest::theStandbyWithTheLastCommitRestarts,
+            "sync-returns", SyncScenariosTest::onlyTheLeaderComesBack,
+            "sync-silent", SyncScenariosTest::theSynchronousStandbyIsCutOff,
+            "sync-lag", SyncScenariosTest::thePrimaryDiesInABulkLoad);
+
+    static boolean covers(Mutant mutant) {
+        return SCENARIOS.containsKey(mutant.name());
+    }
+
+    @TestFactory
+    Stream<DynamicTest> everyMutantIsDetected() {
+        return SCENARIOS.keySet().stream()
+                .sorted()
+                .map(name -> DynamicTest.dynamicTest(name, () -> {
+                    Mutant mutant = Mutants.named(name).orElseThrow();
+                    assertThat(run(SCENARIOS.get(name), Mutant.NONE)).isEmpty();
+                    assertThat(run(SCENARIOS.get(name), mutant).map(Violation::invariant))
+                            .contains(mutant.invariant());
+                }));
+    }
+
+    private static Optional<Violation> run(Story scenario, Mutant mutant) {
+        SimCluster cluster = new SimCluster(QUORUM, mutant.agents()::apply, mutant, false);
+        try {
+            cluster.begin();
+            runFor(cluster, 60);
+            SimNode primary = cluster.primary().orElseThrow();
+            scenario.happen(
+                    cluster,
+                    primary,
+                    cluster.nodes().stream().filter(node -> node != primary).toList());
+            runFor(cluster, 150);
+            return cluster.primary().isPresent()
+                    ? Optional.empty()
+                    : Optional.of(new Violation(Invariant.SYNC_ELECTS, "there is no primary"));
+        } catch (Violation broken) {
+            return Optional.of(broken);
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    private static void runFor(SimCluster cluster, double seconds) {
+        cluster.scheduler().runUntil(cluster.scheduler().now() + (long) (seconds * SECOND));
+    }
+
+    private static void writeMegabytes(SimNode primary) {
+        PgServer pg = primary.postgres();
+        pg.wal = new Branch.Point(pg.wal.branch(), pg.wal.lsn() + 4_000_000);
+    }
+
+    /**
+     * The old primary crashes with unreplicated WAL. Its successor acknowledges commits on a new timeline, but crashes
+     * before it writes the /history key. When the old primary returns, it has the highest LSN but lacks those commits,
+     * so it must not win the election.
+     */
+    private static void theFormerPrimaryHasAHigherLsn(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        writeMegabytes(primary);
+        primary.crashMachine();
+        for (int i = 0; i < 2000 && standbys.stream().noneMatch(node -> node.postgres().promoting); i++) {
+            runFor(cluster, 0.05);
+        }
+        SimNode next = standbys.stream()
+                .filter(node -> node.postgres().promoting)
+                .findFirst()
+                .orElseThrow();
+        next.crashAgent();
+        runFor(cluster, 15);
+        next.crashMachine();
+        primary.startAgent();
+    }
+
+    private static void theStandbyWithTheLastCommitRestarts(
+            SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        standbys.get(0).postgres().sync.slowUntil = 70 * SECOND;
+        runFor(cluster, 5);
+        primary.crashMachine();
+        standbys.get(1).postgres().kill("crashed");
+        runFor(cluster, 10);
+        standbys.get(1).postgres().sync.replaysUntil = 120 * SECOND;
+        // The election must wait until this standby has replayed its WAL, so suspend the simulator's time limit for a
+        // failover until then.
+        cluster.liveness().troubledUntil(120 * SECOND);
+    }
+
+    private static void theSynchronousStandbyIsCutOff(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        cluster.operator().set("synchronous_mode", "on");
+        runFor(cluster, 30);
+        SimNode synchronous =
+                cluster.node(primary.postgres().sync.inFile.standbys().first());
+        cluster.network()
+                .cut(primary.index(), synchronous.index(), cluster.scheduler().now() + 40 * SECOND);
+    }
+
+    private static void onlyTheLeaderComesBack(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        standbys.forEach(SimNode::crashMachine);
+        primary.crashMachine();
+        runFor(cluster, 40);
+        primary.startAgent();
+    }
+
+    private static void thePrimaryDiesInABulkLoad(SimCluster cluster, SimNode primary, List<SimNode> standbys) {
+        standbys.forEach(node -> node.postgres().sync.slowUntil = 80 * SECOND);
+        writeMegabytes(primary);
+        runFor(cluster, 15);
+        primary.crashMachine();
+    }
+}

@@ -1,0 +1,95 @@
+package org.pgregent.core.sim;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** The DCS loses its data while nodes are down, in synchronous mode. */
+class WipedDcsTest {
+
+    private static final long SECOND = 1_000_000_000L;
+
+    private final SimCluster cluster = new SimCluster(
+            Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
+
+    @AfterEach
+    void end() {
+        cluster.scheduler().close();
+    }
+
+    /**
+     * After the DCS lost its data, an empty node must not bootstrap a new cluster if it has seen a member with data,
+     * even after that member goes down. Regression test for seed 1006555.
+     */
+    @Test
+    void anEmptyNodeWaitsForTheMemberThatItSawWithData() {
+        List<SimNode> standbys = standbys();
+        SimNode empty = standbys.get(0);
+        SimNode withData = standbys.get(1);
+        crashAllAndWipe();
+        empty.postgres().emptied();
+        withData.startAgent();
+        empty.startAgent();
+        runFor(5);
+        assertThat(empty.lastReason()).contains("has data of a cluster");
+
+        withData.crashMachine();
+        runFor(120);
+
+        assertThat(empty.lastReason()).contains("is down; start that node. To bootstrap a new cluster instead");
+    }
+
+    /**
+     * After the DCS lost its data, the old primary is promoted again and creates a second, different timeline 2. A
+     * standby that followed the original timeline 2 must report the conflict and keep its data until an operator
+     * reinitializes it. Regression test for seeds 1005382 and 1007043.
+     */
+    @Test
+    void aStandbyWithADuplicateTimelineNumberReportsItAndKeepsItsData() {
+        List<SimNode> standbys = standbys();
+        SimNode first = cluster.primary().orElseThrow();
+        first.crashMachine();
+        runFor(90);
+        SimNode replica = standbys.stream()
+                .filter(node -> node.postgres().isReplica())
+                .findFirst()
+                .orElseThrow();
+        crashAllAndWipe();
+        Branch.Point wal = replica.postgres().wal;
+        // Add WAL that no standby has received, so that the two timelines begin at different positions.
+        first.postgres().wal = new Branch.Point(
+                first.postgres().wal.branch(), first.postgres().wal.lsn() + 640);
+        first.startAgent();
+        runFor(120);
+
+        standbys.forEach(SimNode::startAgent);
+        runFor(120);
+
+        assertThat(replica.lastReason()).contains("both began timeline 2");
+        assertThat(replica.postgres().wal).isEqualTo(wal);
+
+        cluster.reinitializeDuplicateTimelines();
+        runFor(90);
+
+        assertThat(cluster.healthProblem()).isEmpty();
+    }
+
+    private List<SimNode> standbys() {
+        cluster.begin();
+        runFor(60);
+        return cluster.nodes().stream()
+                .filter(node -> node.postgres().isReplica())
+                .toList();
+    }
+
+    private void crashAllAndWipe() {
+        cluster.nodes().forEach(SimNode::crashMachine);
+        cluster.faults().mistakes().wipeDcs();
+    }
+
+    private void runFor(long seconds) {
+        cluster.scheduler().runUntil(cluster.scheduler().now() + seconds * SECOND);
+    }
+}

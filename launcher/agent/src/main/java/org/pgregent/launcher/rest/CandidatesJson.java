@@ -1,0 +1,80 @@
+package org.pgregent.launcher.rest;
+
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
+
+/** Reports for each member whether it could become the leader as of the last HA cycle, and why. */
+final class CandidatesJson {
+
+    private CandidatesJson() {}
+
+    static List<Map<String, Object>> of(Cycle pass) {
+        return pass.cluster().members().stream()
+                .map(member -> {
+                    Optional<String> reason = ineligibilityReason(member, pass);
+                    Map<String, Object> json = new LinkedHashMap<>();
+                    json.put("name", member.name().value());
+                    json.put("eligible", reason.isEmpty());
+                    json.put("because", reason.orElseGet(() -> eligibilityReason(member, pass)));
+                    return json;
+                })
+                .toList();
+    }
+
+    private static Optional<String> ineligibilityReason(MemberView member, Cycle pass) {
+        boolean leads = pass.cluster()
+                .leader()
+                .map(leader -> leader.name().equals(member.name()))
+                .orElse(false);
+        if (leads) {
+            return Optional.of("it is the leader");
+        }
+        if (!member.isRunning()) {
+            return Optional.of("its PostgreSQL is " + member.state());
+        }
+        if (pass.failsafeBars(member.name())) {
+            return Optional.of("it is not listed in the /failsafe key");
+        }
+        return unsupportedModeReason(member, pass)
+                .or(() -> Eligibility.objection(Candidate.of(member), pass.cluster(), pass.settings())
+                        .map(objection -> "it is " + objection.memberPhrase()))
+                .or(() -> unavailabilityReason(member, pass));
+    }
+
+    private static Optional<String> unsupportedModeReason(MemberView member, Cycle pass) {
+        String modes = String.join(", ", pass.settings().unsupported());
+        return modes.isEmpty() || !member.runsPgregent()
+                ? Optional.empty()
+                : Optional.of(modes + " in the dynamic configuration is not supported by its pgregent version");
+    }
+
+    /** Returns why the member was unavailable when it was last queried. Applies only while there is no leader. */
+    private static Optional<String> unavailabilityReason(MemberView member, Cycle pass) {
+        return pass.node().peers().answers().stream()
+                .filter(answer ->
+                        pass.cluster().leader().isEmpty() && answer.name().equals(member.name()))
+                .findFirst()
+                .flatMap(answer -> Eligibility.checkAvailability(Candidate.of(answer)))
+                .map(objection -> "it is " + objection.memberPhrase());
+    }
+
+    private static String eligibilityReason(MemberView member, Cycle pass) {
+        long lag = Eligibility.lag(Candidate.of(member), pass.cluster());
+        String merit = lag == 0
+                ? "it has all WAL up to the leader's last published position"
+                : "it is only " + lag + " bytes behind";
+        // Mention any eligible member with a higher failover_priority, because it wins at an equal WAL position.
+        return pass.cluster().members().stream()
+                .filter(other -> other.tags().failoverPriority() > member.tags().failoverPriority()
+                        && ineligibilityReason(other, pass).isEmpty())
+                .findFirst()
+                .map(other -> merit + ", but " + other.name() + " has a higher failover_priority")
+                .orElse(merit);
+    }
+}

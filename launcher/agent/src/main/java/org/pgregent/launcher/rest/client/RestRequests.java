@@ -1,0 +1,44 @@
+package org.pgregent.launcher.rest.client;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.URI;
+import java.net.http.HttpRequest;
+import org.pgregent.core.model.HostAndPort;
+
+/**
+ * Builds HTTP requests, also for host names that the JDK client rejects, such as {@code pg_1} or {@code db-1.1}. Such a
+ * name is replaced by its IP address, against which TLS then verifies the certificate.
+ */
+public final class RestRequests {
+
+    private RestRequests() {}
+
+    /** Allows {@link #to} to set the Host header. A main program must call this before its first HTTP request. */
+    public static void allowHostHeader() {
+        System.setProperty("jdk.httpclient.allowRestrictedHeaders", "host");
+    }
+
+    /** Returns whether {@link #to} needs a DNS lookup for this URL and may therefore block. */
+    public static boolean needLookup(URI url) {
+        return url.getHost() == null;
+    }
+
+    public static HttpRequest.Builder to(URI url) throws IOException {
+        if (!needLookup(url)) {
+            return HttpRequest.newBuilder(url);
+        }
+        HostAndPort named = HostAndPort.of(url, "https".equals(url.getScheme()) ? 443 : 80)
+                .orElseThrow(() -> new IllegalArgumentException(url + " does not contain a host name"));
+        HostAndPort found = new HostAndPort(InetAddress.getByName(named.host()).getHostAddress(), named.port());
+        String query = url.getRawQuery() == null ? "" : "?" + url.getRawQuery();
+        HttpRequest.Builder request =
+                HttpRequest.newBuilder(URI.create(url.getScheme() + "://" + found + url.getRawPath() + query));
+        try {
+            return request.header("Host", named.toString());
+        } catch (IllegalArgumentException notAllowed) {
+            // An embedding application's JVM may forbid the Host header. Omit it; only a name-based proxy needs it.
+            return request;
+        }
+    }
+}

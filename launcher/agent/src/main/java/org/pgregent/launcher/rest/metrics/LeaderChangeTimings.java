@@ -1,0 +1,151 @@
+package org.pgregent.launcher.rest.metrics;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.LinkedHashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.decide.HandoverMemory;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Versioned;
+
+/**
+ * Measures the phases of the last failover and switchover from this agent's HA cycles. The timings are exact for the
+ * new leader's own phases; other nodes see a phase change only in their next cycle.
+ */
+public final class LeaderChangeTimings {
+
+    public enum Kind {
+        FAILOVER,
+        SWITCHOVER;
+
+        public String word() {
+            return name().toLowerCase(Locale.ROOT);
+        }
+    }
+
+    /**
+     * A completed leader change. {@code from} equals {@code to} if the same node became leader again. {@code phases}
+     * holds the duration of each step, such as checkpoint, stop, without_leader and promote.
+     */
+    public record LeaderChange(Kind kind, String from, String to, Instant began, Map<String, Duration> phases) {
+
+        public LeaderChange {
+            phases = Collections.unmodifiableMap(new LinkedHashMap<>(phases));
+        }
+
+        public Duration total() {
+            return phases.values().stream().reduce(Duration.ZERO, Duration::plus);
+        }
+    }
+
+    private static final class ChangeInProgress {
+        private final String from;
+        private final Instant began;
+        private final Map<String, Duration> phases = new LinkedHashMap<>();
+        private Kind kind = Kind.FAILOVER;
+        private String phase;
+        private long sinceNanos;
+
+        ChangeInProgress(String from, Cycle pass, String phase) {
+            this.from = from;
+            this.began = pass.wall();
+            this.phase = phase;
+            this.sinceNanos = pass.atNanos();
+        }
+
+        void enter(String next, Cycle pass) {
+            if (!next.equals(phase)) {
+                phases.merge(phase, Duration.ofNanos(pass.atNanos() - sinceNanos), Duration::plus);
+                phase = next;
+                sinceNanos = pass.atNanos();
+            }
+        }
+    }
+
+    private final NodeName me;
+    private volatile Map<Kind, LeaderChange> last = Map.of();
+    private Optional<String> leader = Optional.empty();
+    private Optional<ChangeInProgress> inProgress = Optional.empty();
+
+    public LeaderChangeTimings(NodeName me) {
+        this.me = me;
+    }
+
+    public Map<Kind, LeaderChange> last() {
+        return last;
+    }
+
+    public void onCycle(Cycle pass) {
+        ClusterView cluster = pass.cluster();
+        if (!cluster.reachable()) {
+            return;
+        }
+        Optional<String> now = cluster.leader().map(l -> l.name().value());
+        Optional<HandoverMemory.Progress> handover =
+                pass.decision().memory().handover().progress();
+        if (now.isPresent() && now.equals(leader) && inProgress.isEmpty() && handover.isEmpty()) {
+            return;
+        }
+        if (now.isPresent() && handover.isPresent() && now.get().equals(me.value())) {
+            enter(handover.get().phase().name().toLowerCase(Locale.ROOT), pass);
+        } else if (now.isEmpty()) {
+            enter("without_leader", pass);
+        } else if (now.equals(leader)
+                && inProgress
+                        .map(c -> !c.phases.containsKey("without_leader") && !c.phase.equals("without_leader"))
+                        .orElse(false)) {
+            // The old leader never released the leader key, so the switchover was abandoned. Discard its timings.
+            inProgress = Optional.empty();
+        } else {
+            enter("promote", pass);
+            if (takesWrites(pass, now.get())) {
+                finish(pass, now.get());
+            }
+            leader = now;
+        }
+    }
+
+    /** Starts timing the given phase of a leader change. The election of a cluster's first leader is not timed. */
+    private void enter(String phase, Cycle pass) {
+        if (inProgress.isEmpty()) {
+            inProgress = leader.map(from -> new ChangeInProgress(from, pass, phase));
+        } else {
+            inProgress.get().enter(phase, pass);
+        }
+        boolean ordered = pass.cluster()
+                .failover()
+                .map(Versioned::value)
+                .filter(request ->
+                        request.isSwitchover() && request.scheduledAt().isEmpty())
+                .isPresent();
+        if (ordered) {
+            inProgress.ifPresent(c -> c.kind = Kind.SWITCHOVER);
+        }
+    }
+
+    private boolean takesWrites(Cycle pass, String now) {
+        return now.equals(me.value())
+                ? pass.node().postgres().isPrimary()
+                : pass.cluster()
+                        .leaderMember()
+                        .map(member -> member.isRunning() && member.reportsPrimary())
+                        .orElse(false);
+    }
+
+    private void finish(Cycle pass, String to) {
+        inProgress.ifPresent(done -> {
+            done.enter("", pass);
+            Map<Kind, LeaderChange> next = new EnumMap<>(Kind.class);
+            next.putAll(last);
+            next.put(done.kind, new LeaderChange(done.kind, done.from, to, done.began, done.phases));
+            last = Collections.unmodifiableMap(next);
+        });
+        inProgress = Optional.empty();
+    }
+}

@@ -1,0 +1,46 @@
+package org.pgregent.launcher.rest.status;
+
+import java.util.LinkedHashMap;
+import java.util.Map;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+
+/**
+ * The state of failsafe mode as reported by the REST API.
+ *
+ * @param member whether the /failsafe key lists this node
+ * @param leads whether this node remains primary because all members accepted its failsafe request
+ * @param bound whether this node has accepted a primary's failsafe request that has not yet expired
+ */
+public record FailsafeStatus(boolean enabled, boolean member, boolean leads, boolean bound) {
+
+    public static final FailsafeStatus OFF = new FailsafeStatus(false, false, false, false);
+
+    static FailsafeStatus of(Cycle pass, long nowNanos) {
+        return new FailsafeStatus(
+                pass.settings().failsafeMode(),
+                pass.cluster().failsafeMap().names(pass.node().name()),
+                !pass.failsafeRight().isOverAt(nowNanos)
+                        && !pass.decision().memory().fencing().mustStop(),
+                pass.node().failsafe().acceptances().stream().anyMatch(a -> a.untilNanos() - nowNanos > 0));
+    }
+
+    public boolean active() {
+        return leads || bound;
+    }
+
+    /** Builds the "failsafe" section of {@code GET /regent/explain}. */
+    public static Map<String, Object> explained(Cycle pass, long nowNanos) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("members", pass.cluster().failsafeMap().apiUrls().keySet());
+        pass.decision().memory().fencing().failsafe().outage().ifPresent(outage -> {
+            json.put("remaining_seconds", outage.right().leftAt(nowNanos).toSeconds());
+            json.put("not_accepted_by", outage.missing());
+        });
+        json.put(
+                "bound_to",
+                pass.node().failsafe().acceptances().stream()
+                        .map(a -> a.primary().value())
+                        .toList());
+        return json;
+    }
+}

@@ -1,0 +1,14 @@
+package org.pgregent.core.agent;
+
+/**
+ * Gives tests in other packages access to {@link StatusBoard}'s publish method, so that they can supply the result of
+ * an HA cycle without running an agent.
+ */
+public final class StatusBoards {
+
+    private StatusBoards() {}
+
+    public static void show(StatusBoard board, StatusBoard.Cycle pass) {
+        board.publish(pass);
+    }
+}

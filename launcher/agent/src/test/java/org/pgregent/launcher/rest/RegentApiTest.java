@@ -1,0 +1,203 @@
+package org.pgregent.launcher.rest;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.Socket;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeSet;
+import java.util.function.BooleanSupplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.launcher.config.RestConfig;
+
+/** Tests the endpoints under {@code /regent} and the {@code pgregent_*} metrics. */
+@Timeout(120)
+class RegentApiTest {
+
+    private FakeClusterOperations operations;
+    private RestFixture fixture;
+    private RestApi api;
+    private RestServer server;
+
+    @BeforeEach
+    void startServerAndPublishACycle() throws IOException, DcsException {
+        operations = new FakeClusterOperations("01-three-nodes-store.json");
+        fixture = new RestFixture();
+        RestConfig config =
+                RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+        api = fixture.api(config);
+        server = RestServer.start(config, api);
+        publishCycle(0);
+    }
+
+    @AfterEach
+    void stop() {
+        server.close();
+    }
+
+    private void publishCycle(int millis) {
+        ClusterView cluster = operations.read().orElseThrow();
+        fixture.publishCycle(Cycles.at(millis, "n0", cluster, Statuses.primary().postgres(), Optional.empty()));
+    }
+
+    private String get(String path) throws IOException, InterruptedException {
+        return HttpClient.newHttpClient()
+                .send(
+                        HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + server.port() + path))
+                                .build(),
+                        BodyHandlers.ofString())
+                .body();
+    }
+
+    private static List<?> list(Object value) {
+        return (List<?>) value;
+    }
+
+    @Test
+    void aDecisionIsExplained() throws Exception {
+        operations.set("members/n2", "{\"state\": \"stopped\", \"role\": \"replica\"}");
+        publishCycle(100);
+        Map<String, Object> explained = Json.object(get("/regent/explain")).orElseThrow();
+
+        assertThat((Map<?, ?>) explained.get("decision"))
+                .extracting("because", "rule")
+                .containsExactly("no action", "rule");
+        assertThat((Map<?, ?>) explained.get("inputs"))
+                .extracting("leader", "pause")
+                .containsExactly("n0", false);
+        assertThat(explained.get("lease_remaining_seconds")).hasToString("0.0");
+        assertThat(list(explained.get("candidates")))
+                .extracting(member -> ((Map<?, ?>) member).get("eligible") + ": " + ((Map<?, ?>) member).get("because"))
+                .containsExactly(
+                        "false: it is the leader",
+                        "true: it has all WAL up to the leader's last published position",
+                        "false: its PostgreSQL is stopped");
+        assertThat(list(Json.object(get("/regent/decisions")).orElseThrow().get("decisions")))
+                .hasSize(1);
+        assertThat(get("/regent/nonsense")).contains("/regent/explain");
+    }
+
+    private Socket listen() throws IOException {
+        Socket socket = new Socket(InetAddress.getLoopbackAddress(), server.port());
+        socket.getOutputStream()
+                .write("GET /regent/events HTTP/1.1\r\nHost: x\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+        return socket;
+    }
+
+    private static String readUntil(BufferedReader events, String start) throws IOException {
+        String line = events.readLine();
+        while (!line.startsWith(start)) {
+            line = events.readLine();
+        }
+        return line;
+    }
+
+    private static void await(BooleanSupplier condition) throws InterruptedException {
+        for (int i = 0; i < 6_000 && !condition.getAsBoolean(); i++) {
+            Thread.sleep(10);
+        }
+        assertThat(condition.getAsBoolean()).isTrue();
+    }
+
+    @Test
+    void streamsChangesImmediately() throws Exception {
+        try (Socket socket = listen();
+                BufferedReader events =
+                        new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8))) {
+            assertThat(readUntil(events, "HTTP/")).contains("200");
+            assertThat(readUntil(events, "Content-Type")).endsWith("text/event-stream");
+            readUntil(events, "event: node");
+            assertThat(readUntil(events, "data: ")).contains("\"role\": \"primary\"");
+            readUntil(events, "event: cluster");
+            assertThat(readUntil(events, "data: ")).contains("\"leader\": \"n0\"");
+            publishCycle(100);
+            operations.set("leader", "n1");
+            publishCycle(200);
+            // Of the two HA cycles published above, the first changed nothing and must send no event. The next event
+            // must therefore be the leader change to n1.
+            readUntil(events, "event: ");
+            assertThat(readUntil(events, "data: ")).contains("\"leader\": \"n1\"");
+        }
+    }
+
+    @Test
+    void theNumberOfEventStreamsIsLimited() throws Exception {
+        List<Socket> sockets = new ArrayList<>();
+        try {
+            for (int i = 0; i < EventHub.LISTENERS_MAX; i++) {
+                sockets.add(listen());
+            }
+            await(() -> api.regentApi().events().listeners() == EventHub.LISTENERS_MAX);
+            assertThat(get("/regent/events")).isEqualTo("too many listeners\n");
+            assertThat(get("/metrics")).contains("pgregent_event_listeners{scope=\"bench\",name=\"n0\"} 32\n");
+        } finally {
+            for (Socket socket : sockets) {
+                socket.close();
+            }
+        }
+    }
+
+    /**
+     * The server must drop an event stream whose client never reads. The test publishes events until the socket buffers
+     * are full and the stream's queue in the server overflows.
+     */
+    @Test
+    void anEventStreamThatIsNotReadIsClosed() throws Exception {
+        try (Socket deaf = listen()) {
+            await(() -> api.regentApi().events().listeners() == 1);
+            String much = "x".repeat(1 << 20);
+            for (int i = 0; i < 200; i++) {
+                api.regentApi().events().publish(Map.of("test", i + much));
+            }
+            await(() -> api.regentApi().events().listeners() == 0);
+            assertThat(deaf.isClosed()).isFalse();
+        }
+    }
+
+    /** Every metric that the Grafana dashboard queries must be exported by {@code /metrics}. */
+    @Test
+    void theDashboardUsesOnlyExistingMetrics() throws Exception {
+        TreeSet<String> known = new TreeSet<>();
+        Matcher type = Pattern.compile("(?m)^# TYPE (\\w+) (\\w+)$").matcher(get("/metrics"));
+        while (type.find()) {
+            boolean summary = type.group(2).equals("summary");
+            known.addAll(summary ? List.of(type.group(1) + "_sum", type.group(1) + "_count") : List.of(type.group(1)));
+        }
+        String dashboard = Files.readString(Path.of("../../docs/grafana-dashboard.json"));
+        assertThat(Json.object(dashboard)).isPresent();
+        TreeSet<String> asked = new TreeSet<>();
+        Matcher query = Pattern.compile("\"(?:expr|definition)\": \"((?:[^\"\\\\]|\\\\.)*)\"")
+                .matcher(dashboard);
+        while (query.find()) {
+            List<String> names = Pattern.compile("\\b(?:patroni|pgregent)_\\w+")
+                    .matcher(query.group(1))
+                    .results()
+                    .map(found -> found.group())
+                    .toList();
+            assertThat(names).as(query.group()).isNotEmpty();
+            asked.addAll(names);
+        }
+        assertThat(asked).hasSizeGreaterThan(15).isSubsetOf(known);
+    }
+}

@@ -1,0 +1,255 @@
+package org.pgregent.launcher;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.FileVisitOption;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.launcher.config.LauncherConfig;
+import org.pgregent.launcher.config.RegentSection;
+import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Section;
+import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.EnvironmentVariables;
+import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.security.AsUser;
+import org.pgregent.launcher.security.Ownership;
+
+/**
+ * Lets an agent started as root continue as the owner of the data directory. That user may be unable to read the
+ * configuration (it contains passwords) or the jar (it may be in root's home), so both are copied to the user's private
+ * state directory. The user, not root, writes the copies, which prevents symlink attacks on root.
+ */
+final class PrivilegeDrop {
+
+    private static final String WRITE =
+            "umask 077 && mkdir -p \"${1%/*}\" && cat >\"$1.new\" && mv -f \"$1.new\" \"$1\"";
+
+    private final RegentSection own;
+    private final Path dataDir;
+    private final List<Path> dcsDirectories;
+    private final Document document;
+    private final Optional<Path> source;
+    private final Map<String, String> variables = new TreeMap<>();
+
+    /** The agent's user defaults to the owner of {@code dataDir}. {@code source} is the configuration's path. */
+    PrivilegeDrop(
+            RegentSection own,
+            Path dataDir,
+            LauncherConfig.DcsSection store,
+            Document document,
+            Optional<Path> source,
+            Map<String, String> environment) {
+        this.own = own;
+        this.dataDir = dataDir;
+        this.dcsDirectories = directoriesOf(store);
+        this.document = document;
+        this.source = source.filter(Files::exists);
+        environment.forEach((name, value) -> {
+            if (name.startsWith(EnvironmentVariables.PREFIX)) {
+                variables.put(name, value);
+            }
+        });
+    }
+
+    /** Creates the agent's directories, copies its files, and returns the command to run it as the non-root user. */
+    List<String> prepare() throws ConfigException, IOException, InterruptedException {
+        if (source.isPresent()) {
+            checkWritableOnlyByRoot(source.get());
+        }
+        AsUser user = user();
+        createDirectories(user);
+        Path stage = own.stateDir().resolve("program");
+        Path file = stage.resolve("config.yml");
+        write(user, file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
+        Path kept = stage.resolve("variables.json");
+        write(user, kept, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
+        List<String> places = new ArrayList<>();
+        for (String place : Jvm.ownClassPath().split(":")) {
+            places.add(readable(user, Path.of(place).toAbsolutePath(), stage).toString());
+        }
+        if (!user.can("-x", Jvm.java())) {
+            throw new ConfigException("the user " + user.name() + " may not run " + Jvm.java()
+                    + ": install Java outside root's home directory, or set regent.user");
+        }
+        List<String> arguments = new ArrayList<>(List.of(file.toString()));
+        // Pass the plug-in directory explicitly: it is next to the original jar, and the agent may run from a copy.
+        Optional<Path> plugins = ProviderCatalog.pluginDirectory(document.values());
+        if (plugins.isPresent()) {
+            Path copy = readablePlugins(user, plugins.get(), stage.resolve("plugin-copies"));
+            arguments.addAll(List.of("--plugins", copy.toString()));
+        }
+        source.ifPresent(original -> arguments.addAll(
+                List.of("--reread", original.toAbsolutePath().toString(), "--reread-variables", kept.toString())));
+        List<String> command = Jvm.command(String.join(":", places), arguments.toArray(String[]::new));
+        // Pass root's working directory as the base for relative paths; the agent's user may be unable to enter it.
+        command.add(1, "-D" + Section.STARTED_IN + "=" + Path.of("").toAbsolutePath());
+        return user.prefix(command);
+    }
+
+    /**
+     * Rejects a configuration that another account can modify. Root creates and chowns directories and copies files as
+     * the configuration says, so that account could gain root privileges.
+     */
+    private static void checkWritableOnlyByRoot(Path source) throws ConfigException, IOException {
+        List<Path> written = new ArrayList<>(List.of(source));
+        written.addAll(ConfigSource.files(source));
+        for (Path each : written) {
+            Optional<String> objection = Ownership.ofThisProcess().findProblem(each);
+            if (objection.isPresent()) {
+                throw new ConfigException(objection.get()
+                        + ". Alternatively, start the agent as the owner of the data directory instead of root");
+            }
+        }
+    }
+
+    /** Reads the PATRONI_* environment variables that {@link #prepare} saved. */
+    static Map<String, String> variables(Path kept) throws ConfigException {
+        try {
+            Map<String, String> variables = new TreeMap<>();
+            Json.object(Files.readString(kept))
+                    .orElse(Map.of())
+                    .forEach((name, value) -> variables.put(name, String.valueOf(value)));
+            return variables;
+        } catch (IOException e) {
+            throw new ConfigException(
+                    kept + " cannot be read (" + e.getClass().getSimpleName() + "): start the agent again");
+        }
+    }
+
+    private static Path readablePlugins(AsUser user, Path directory, Path copies)
+            throws IOException, InterruptedException {
+        List<Path> files;
+        try (Stream<Path> all = Files.walk(directory, 2, FileVisitOption.FOLLOW_LINKS)) {
+            files = all.filter(Files::isRegularFile).toList();
+        }
+        boolean readable = user.can("-r", directory);
+        for (Path file : files) {
+            readable &= user.can("-r", file);
+        }
+        if (readable) {
+            return directory;
+        }
+        // Remove the copies from an earlier start, because some of those plug-ins may have been deleted since.
+        user.shell("rm -rf \"$1\" && mkdir -p -m 700 \"$1\"", new byte[0], copies.toString());
+        for (Path file : files) {
+            write(user, copies.resolve(directory.relativize(file).toString()), Files.readAllBytes(file));
+        }
+        return copies;
+    }
+
+    private AsUser user() throws ConfigException, IOException, InterruptedException {
+        String name = own.user().isPresent() ? own.user().get() : defaultUser();
+        return AsUser.named(name)
+                .orElseThrow(
+                        () -> new ConfigException(
+                                "regent.user '" + name
+                                        + "' is not a user of this machine other than root, and PostgreSQL refuses to run as root: create the user or specify another one"));
+    }
+
+    private String defaultUser() throws IOException {
+        if (Files.exists(dataDir)) {
+            String owner = Files.getOwner(dataDir).getName();
+            if (!owner.equals("root")) {
+                return owner;
+            }
+        }
+        return "postgres";
+    }
+
+    private static List<Path> directoriesOf(LauncherConfig.DcsSection store) {
+        List<Path> directories = new ArrayList<>();
+        if (store.settings().get("embedded") instanceof Map<?, ?> embedded) {
+            for (String key : List.of("data_dir", "log_dir")) {
+                Optional.ofNullable(embedded.get(key))
+                        .map(value -> Path.of(value.toString()))
+                        .filter(Path::isAbsolute)
+                        .ifPresent(directories::add);
+            }
+        }
+        return directories;
+    }
+
+    /** Creates missing directories as the user or, if only root may write to the parent, as root followed by chown. */
+    private void createDirectories(AsUser user) throws ConfigException, IOException, InterruptedException {
+        List<Path> directories = new ArrayList<>(List.of(own.stateDir(), dataDir));
+        directories.addAll(dcsDirectories);
+        for (Path directory : directories) {
+            boolean there = Files.exists(directory, LinkOption.NOFOLLOW_LINKS);
+            if (!there && directory.equals(dataDir) && user.can("-w", directory.getParent())) {
+                // Skip the missing data directory: the agent can create it later, during bootstrap or cloning.
+                continue;
+            }
+            if (!there
+                    && user.shell("mkdir -p -m 700 \"$1\"", new byte[0], directory.toString())
+                                    .code()
+                            != 0) {
+                makeAsRoot(directory, user);
+            }
+            if (!user.can("-w", directory)) {
+                throw new ConfigException("the user " + user.name() + " may not write to " + directory
+                        + ": chown the directory to that user, or set regent.user to its owner");
+            }
+        }
+    }
+
+    private static void makeAsRoot(Path directory, AsUser user) throws IOException, ConfigException {
+        Deque<Path> missing = new ArrayDeque<>();
+        for (Path each = directory;
+                each != null && !Files.exists(each, LinkOption.NOFOLLOW_LINKS);
+                each = each.getParent()) {
+            missing.push(each);
+        }
+        Path last = missing.peekLast();
+        for (Path each : missing) {
+            String parentOwner = Files.getOwner(each.getParent()).getName();
+            if (!parentOwner.equals("root")) {
+                throw new ConfigException(each.getParent() + " belongs to " + parentOwner + " and is not writable by "
+                        + user.name() + ": create " + directory + " manually and chown it to " + user.name());
+            }
+            String rights = each.equals(last) ? "rwx------" : "rwxr-xr-x";
+            Files.createDirectory(each, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(rights)));
+        }
+        Files.setOwner(
+                last, last.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(user.name()));
+    }
+
+    private static Path readable(AsUser user, Path place, Path stage)
+            throws IOException, InterruptedException, ConfigException {
+        if (user.can("-r", place)) {
+            return place;
+        }
+        if (Files.isDirectory(place)) {
+            throw new ConfigException(
+                    user.name() + " may not read " + place + ": run the jar, not a directory of classes");
+        }
+        Path copy = stage.resolve(place.getFileName().toString());
+        if (!Files.exists(copy) || Files.mismatch(copy, place) >= 0) {
+            write(user, copy, Files.readAllBytes(place));
+            // Ignore a failure: the CDS archive only speeds up startup.
+            user.run(Jvm.archiveCommand(copy), new byte[0]);
+        }
+        return copy;
+    }
+
+    private static void write(AsUser user, Path file, byte[] content) throws IOException, InterruptedException {
+        AsUser.Result result = user.shell(WRITE, content, file.toString());
+        if (result.code() != 0) {
+            throw new IOException(file + " cannot be written as " + user.name() + ": "
+                    + result.output().strip());
+        }
+    }
+}

@@ -1,0 +1,98 @@
+package org.pgregent.launcher.process;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Builds an agent's JVM command line, with a small heap. The JVM exits at once on OutOfMemoryError, which is safe
+ * because the guard process kills PostgreSQL when the lease expires.
+ */
+public final class Jvm {
+
+    /** The hidden subcommand that loads the classes for the class data sharing (CDS) archive. */
+    public static final String WARM_UP = "internal-warm-up";
+
+    private static final String MAIN_CLASS = "org.pgregent.launcher.Main";
+
+    private static final List<String> FLAGS = List.of(
+            "-XX:+UseSerialGC",
+            "-Xms24m",
+            "-Xmx96m",
+            "-Xss512k",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+ExitOnOutOfMemoryError",
+            "-Dguice_custom_class_loading=CHILD");
+
+    /** The first Java version that warns about native calls unless they are enabled. sd_notify needs such calls. */
+    private static final int WARNS_OF_NATIVE_CODE = 24;
+
+    private static final String NATIVE_CODE = "--enable-native-access=ALL-UNNAMED";
+
+    /**
+     * Options for using a class data sharing (CDS) archive. They silence warnings about a mismatched archive, which the
+     * JVM ignores, and disable archive relocation, which costs 0.2 s of CPU time per start on some JVMs.
+     */
+    private static final List<String> WITH_ARCHIVE = List.of(
+            "-XX:+UnlockDiagnosticVMOptions", "-XX:ArchiveRelocationMode=0", "-Xlog:disable", "-Xlog:all=error:stderr");
+
+    private Jvm() {}
+
+    /** Sets system properties that the user has not set. Must be called before the first subprocess or DNS lookup. */
+    public static void setDefaults() {
+        // Start processes with fork, because the default, jspawnhelper, fails if the JRE is updated at run time.
+        System.getProperties().putIfAbsent("jdk.lang.Process.launchMechanism", "FORK");
+        // During a DNS outage, keep using the last known addresses for up to a week (Java 21 and later).
+        System.getProperties().putIfAbsent("sun.net.inetaddr.stale.ttl", "604800");
+    }
+
+    /** Returns the java command with its options, which must be the same when the CDS archive is created and used. */
+    private static List<String> javaWithFlags() {
+        List<String> command = new ArrayList<>();
+        command.add(java().toString());
+        command.addAll(FLAGS);
+        if (Runtime.version().feature() >= WARNS_OF_NATIVE_CODE) {
+            command.add(NATIVE_CODE);
+        }
+        return command;
+    }
+
+    public static List<String> command(String classPath, String... arguments) {
+        List<String> command = javaWithFlags();
+        Path archive = archiveOf(classPath);
+        if (Files.isReadable(archive)) {
+            command.add("-XX:SharedArchiveFile=" + archive);
+            command.addAll(WITH_ARCHIVE);
+        }
+        command.addAll(List.of("-cp", classPath, MAIN_CLASS));
+        command.addAll(List.of(arguments));
+        return command;
+    }
+
+    /** Returns the command that creates the jar's class data sharing (CDS) archive, which halves startup time. */
+    public static List<String> archiveCommand(Path jar) {
+        List<String> command = javaWithFlags();
+        command.addAll(List.of(
+                "-XX:ArchiveClassesAtExit=" + archiveOf(jar.toString()),
+                "-Xlog:disable",
+                "-cp",
+                jar.toString(),
+                MAIN_CLASS,
+                WARM_UP));
+        return command;
+    }
+
+    /** Returns the path of the class data sharing archive. Each Java version needs its own archive. */
+    static Path archiveOf(String classPath) {
+        return Path.of(classPath.split(":")[0] + "." + Runtime.version().feature() + ".jsa");
+    }
+
+    public static Path java() {
+        return Path.of(System.getProperty("java.home", ""), "bin", "java");
+    }
+
+    public static String ownClassPath() {
+        return System.getProperty("java.class.path", "");
+    }
+}

@@ -1,0 +1,154 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.consul.ConsulServer;
+import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.dcs.testkit.FreePorts;
+
+/**
+ * Runs all DCS clients, the ZooKeeper server and Jetty in one process from the packaged jar, both on the build's Java
+ * version and on the newest supported one.
+ */
+@Tag("long")
+@Timeout(300)
+class AllDcsClientsIT {
+
+    private static final Path JAR = Path.of(System.getProperty("pgregent.jar", "../target/pgregent.jar"));
+
+    @TempDir
+    Path directory;
+
+    private final Map<String, Object> sections = new LinkedHashMap<>();
+    private final List<AutoCloseable> servers = new ArrayList<>();
+
+    /** Starts a server for each DCS and records its configuration section. */
+    @BeforeEach
+    void startServers() throws Exception {
+        sections.put("zookeeper", embeddedZooKeeper());
+        sections.put("etcd3", started(EtcdServer.start()).section());
+        sections.put(
+                "consul",
+                started(ConsulServer.start(directory.resolve("consul"))).section(0));
+    }
+
+    private <T extends AutoCloseable> T started(T server) {
+        servers.add(server);
+        return server;
+    }
+
+    @AfterEach
+    void stopServers() throws Exception {
+        for (AutoCloseable server : servers) {
+            server.close();
+        }
+    }
+
+    /** Returns the configuration of an embedded ZooKeeper server, which runs inside the process under test. */
+    private Map<String, Object> embeddedZooKeeper() throws IOException {
+        List<Integer> ports = FreePorts.take(3);
+        String server = "127.0.0.1:" + ports.get(0) + ":" + ports.get(1) + ":" + ports.get(2);
+        return Map.of(
+                "embedded",
+                Map.of("id", 1, "data_dir", directory.resolve("quorum").toString(), "servers", Map.of("1", server)));
+    }
+
+    /** Returns the home directories of the build's JDK and, if installed, of JDK 25. In CI, JDK 25 is required. */
+    static Stream<Path> javaHomes() throws IOException {
+        Path own = Path.of(System.getProperty("java.home"));
+        Optional<Path> newest = java25();
+        if (newest.isEmpty()) {
+            String missing =
+                    "no JDK 25 in /usr/lib/jvm, and JAVA25_HOME is not set: all stores in one process are tried on "
+                            + own + " only";
+            if (System.getenv("CI") != null) {
+                throw new IllegalStateException(missing + "; install one");
+            }
+            System.out.println(missing);
+        }
+        return Stream.concat(Stream.of(own), newest.stream()).distinct();
+    }
+
+    @ParameterizedTest
+    @MethodSource("javaHomes")
+    void allDcsClientsWorkInOneProcess(Path javaHome) throws Exception {
+        System.out.println("all stores in one process on " + javaHome);
+        useAll(javaHome);
+    }
+
+    private static Optional<Path> java25() throws IOException {
+        String named = System.getenv("JAVA25_HOME");
+        if (named != null) {
+            return Optional.of(Path.of(named));
+        }
+        Path all = Path.of("/usr/lib/jvm");
+        if (!Files.isDirectory(all)) {
+            return Optional.empty();
+        }
+        try (Stream<Path> homes = Files.list(all)) {
+            return homes.filter(AllDcsClientsIT::isJava25).findFirst();
+        }
+    }
+
+    private static boolean isJava25(Path home) {
+        try {
+            return Files.isExecutable(home.resolve("bin").resolve("java"))
+                    && Files.readString(home.resolve("release")).contains("JAVA_VERSION=\"25");
+        } catch (IOException noJavaHere) {
+            return false;
+        }
+    }
+
+    private void useAll(Path javaHome) throws Exception {
+        Path settings = Files.writeString(directory.resolve("stores.json"), Json.spaced(sections));
+        Path log = directory.resolve("all.log");
+        Path ownClasses = Path.of(AllDcsClientsMain.class
+                .getProtectionDomain()
+                .getCodeSource()
+                .getLocation()
+                .toURI());
+        Process process = new ProcessBuilder(
+                        javaHome.resolve("bin").resolve("java").toString(),
+                        "-Xmx128m",
+                        "-cp",
+                        JAR + ":" + ownClasses,
+                        AllDcsClientsMain.class.getName(),
+                        settings.toString(),
+                        directory.resolve("state").toString())
+                .redirectErrorStream(true)
+                .redirectOutput(log.toFile())
+                .start();
+        try {
+            assertThat(process.waitFor(200, TimeUnit.SECONDS))
+                    .as(Files.readString(log))
+                    .isTrue();
+        } finally {
+            process.destroyForcibly();
+        }
+        String said = Files.readString(log);
+        assertThat(process.exitValue()).as(said).isZero();
+        assertThat(said.lines()).contains("used jetty");
+        assertThat(said).doesNotContain("NoClassDefFoundError", "NoSuchMethodError", "ClassNotFoundException");
+        for (String store : sections.keySet()) {
+            assertThat(said.lines()).contains("used " + store);
+        }
+    }
+}

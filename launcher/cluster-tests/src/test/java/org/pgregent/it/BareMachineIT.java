@@ -1,0 +1,78 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.testkit.Docker;
+
+/** Runs the README's two commands in a clone of the last commit, on a Debian system that has only git installed. */
+@Tag("long")
+@Timeout(1800)
+class BareMachineIT {
+
+    @TempDir
+    Path directory;
+
+    private record Result(int code, String text) {}
+
+    @Test
+    void theDemoInstallsWhatItNeedsAndShowsAFailover() throws Exception {
+        Result said = onBareMachine("bin/regent", "demo", "--yes", "--kill-primary");
+        assertThat(said.code()).as(said.text()).isZero();
+        assertThat(said.text()).contains("The row written before the failover is present on", "follows");
+    }
+
+    /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */
+    @Test
+    void theTestCommandsToolsAreInstalled() throws Exception {
+        Result said = onBareMachine("bash", "-c", """
+                set -e
+                bin/test --help
+                bin/dev/install-test-tools
+                bin/dev/install-test-tools --ask
+                java -version
+                mvn --version
+                /usr/lib/postgresql/*/bin/postgres --version
+                etcd --version
+                consul version
+                test -z "$(ls -A /etc/postgresql /var/lib/postgresql | grep main)"
+                echo all there""");
+        assertThat(said.code()).as(said.text()).isZero();
+        assertThat(said.text()).endsWith("all there\n");
+    }
+
+    @Test
+    void withoutATerminalPrintsTheInstallCommand() throws Exception {
+        for (String program : List.of("bin/regent", "bin/regentctl")) {
+            Result said = onBareMachine(program, "--help");
+            assertThat(said.code()).as(said.text()).isOne();
+            assertThat(said.text())
+                    .contains(
+                            "missing on this machine: openjdk-17-jdk-headless maven",
+                            "To install them, run: /root/pgregent/bin/dev/install-test-tools java maven");
+        }
+    }
+
+    private Result onBareMachine(String... command) throws IOException, InterruptedException {
+        List<String> all = new ArrayList<>(List.of(Docker.script().toString(), "bare"));
+        all.addAll(List.of(command));
+        Path output = Files.createTempFile(directory, "output", ".log");
+        Process process = new ProcessBuilder(all)
+                .redirectErrorStream(true)
+                .redirectOutput(output.toFile())
+                .start();
+        try {
+            return new Result(process.waitFor(), Files.readString(output));
+        } finally {
+            process.destroy();
+        }
+    }
+}

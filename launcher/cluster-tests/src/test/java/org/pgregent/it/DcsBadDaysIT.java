@@ -1,0 +1,136 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/** Tests a DCS that is slow or unavailable, and changes of the DCS settings. */
+class DcsBadDaysIT {
+
+    private static final LocalCluster.Timers DEFAULTS = new LocalCluster.Timers(30, 10, 10);
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void ttlIsRaisedAndLowered(boolean onEtcd) throws Exception {
+        // The test changes ttl from 240 s to 300 s and then to 20 s. It waits at most 180 s for the final failover, so
+        // that failover can succeed only if the 20 s ttl is in effect.
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("ttl-" + onEtcd, 3, new LocalCluster.Timers(240, 1, 6))
+                        .withDynamic("failsafe_mode", true)) {
+            (onEtcd ? harness.withDcs("etcd3", etcd.section()) : harness).started();
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+
+            for (int ttl : new int[] {300, 20}) {
+                SyncSteps.patch(harness, "{\"ttl\": " + ttl + "}");
+                String replaced = "ttl is " + ttl + " s now";
+                harness.await("the leader key to move", () -> harness.logOf(primary)
+                        .matches("(?s).*" + replaced + ".*moving the key.*the leader with the lock.*"));
+            }
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(25));
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
+            assertThat(harness.logOf(primary))
+                    .as("a round would keep the standbys from leading for 300 s")
+                    .doesNotContain("failsafe mode: asking");
+
+            harness.freezeAgent(primary);
+            DemoNode next = harness.awaitLeaderOtherThan(primary);
+            harness.awaitWritesOn(next, System.nanoTime());
+            harness.assertNoSplitBrain(primary, next);
+        }
+    }
+
+    private static ClusterHarness withDefaultTimers(String name, int size, EtcdServer etcd) throws Exception {
+        return ClusterHarness.create(name, size, DEFAULTS)
+                .withDcs("etcd3", etcd.section())
+                .started();
+    }
+
+    @Test
+    void ttlIsRaisedBecauseEtcdIsSlow() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = withDefaultTimers("slow-etcd-ttl", 1, etcd)) {
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+
+            etcd.clientProxy(0).delay(Duration.ofMillis(1100));
+            SyncSteps.patch(harness, "{\"ttl\": 90, \"retry_timeout\": 30}");
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(2L * DEFAULTS.ttl()));
+            etcd.clientProxy(0).delay(Duration.ZERO);
+            harness.awaitInLog(primary, "ttl is 90 s now", "moving the key");
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
+        }
+    }
+
+    @Test
+    void etcdAnswersAfter2200Milliseconds() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = withDefaultTimers("slow-etcd", 3, etcd)) {
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+
+            etcd.clientProxy(0).delay(Duration.ofMillis(1100));
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(2L * DEFAULTS.ttl()));
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
+
+            long lost = System.nanoTime();
+            harness.killAgentAndPostgres(primary);
+            long replaced = harness.await("writes on another node", () -> harness.nodesExcept(primary).stream()
+                    .anyMatch(node -> harness.writer(node).firstAfter(lost).isPresent()));
+            System.out.printf("MEASURED failover with a slow etcd: %.1f s%n", (replaced - lost) / 1e9);
+        }
+    }
+
+    @Test
+    void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
+        Path names = Files.writeString(directory.resolve("hosts"), "127.0.0.1 localhost dcs.test\n");
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        // Make the agent's JVM resolve host names only from this file, without caching.
+        DemoNode.Host host = new DemoNode.Host(
+                "127.0.0.1",
+                List.of("env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0 -Djdk.net.hosts.file=" + names));
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("no-dns", List.of(host), DEFAULTS)
+                        // Set use_proxies so that the agent keeps using the host name. Otherwise it would learn etcd's
+                        // IP address from the etcd member list and would not need DNS.
+                        .withDcs(
+                                "etcd3",
+                                Map.of(
+                                        "hosts",
+                                        "dcs.test:" + etcd.clientProxy(0).port(),
+                                        "use_proxies",
+                                        true))
+                        .started()) {
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+
+            Files.writeString(names, "127.0.0.1 localhost\n");
+            etcd.kill(0);
+            etcd.start(0);
+
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl()));
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
+        }
+    }
+}

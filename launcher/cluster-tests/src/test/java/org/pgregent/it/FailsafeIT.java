@@ -1,0 +1,206 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.launcher.ctl.CtlInProcess;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/**
+ * Tests failsafe mode with real processes. {@link PatroniCompatibilityIT} compares the REST responses with Patroni's while the
+ * DCS is available.
+ */
+@Tag("long")
+@Timeout(900)
+class FailsafeIT {
+
+    private static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 2, 5);
+    private static final String CONTINUES_AS_LEADER =
+            "continue to run as a leader because failsafe mode is enabled and all members are accessible";
+
+    @TempDir
+    Path folder;
+
+    @Test
+    void onEtcd() throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness = cluster("failsafe", 3, store).started()) {
+            harness.startWriters();
+            writesContinueDuringADcsOutage(harness, store);
+            requestsAreChecked(harness);
+            theLeaderDemotesIfAMemberIsUnreachable(harness, store);
+            theLeadersAgentIsFrozen(harness, store);
+        }
+    }
+
+    /**
+     * Checks that failsafe mode keeps the primary writable during a ZooKeeper outage. Unlike with etcd, the agents' DCS
+     * clients also abandon their sessions during the outage.
+     */
+    @Test
+    void onZooKeeper() throws Exception {
+        try (ExternalDcs store = new ZooKeeperClusterIT().open(folder);
+                ClusterHarness harness = cluster("failsafe-zookeeper", 2, store).started()) {
+            harness.startWriters();
+            writesContinueDuringADcsOutage(harness, store);
+        }
+    }
+
+    @Test
+    void withPatroniAsLeaderAndAsReplica() throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness = cluster("failsafe-mixed", 2, store)) {
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "restapi")
+                            .put("authentication", Map.of("username", "agent", "password", "secret"));
+                    return config;
+                });
+            }
+            DemoNode ours = harness.nodes().get(1);
+            try (PatroniAgent patroni =
+                    PatroniAgent.start(harness, harness.nodes().get(0))) {
+                assertThat(harness.leader()).isEqualTo(patroni.node());
+                harness.start(ours);
+                harness.awaitAllStreaming();
+                harness.startWriters();
+                assertThat(post(ours, patroni.node().name())).startsWith("401 ");
+                writesContinueDuringADcsOutage(harness, store);
+
+                long since = System.nanoTime();
+                CtlInProcess.run(
+                        "-c", ours.configFile().toString(), "switchover", "--force", "--candidate", ours.name());
+                harness.awaitWritesOn(ours, since);
+                harness.assertNoSplitBrain(patroni.node(), ours, since);
+                writesContinueDuringADcsOutage(harness, store);
+            }
+        }
+    }
+
+    private static ClusterHarness cluster(String name, int size, ExternalDcs store) throws Exception {
+        return ClusterHarness.create(name, size, TIMERS)
+                .withDynamic("failsafe_mode", true)
+                .withDcs(store.section(), store.settings());
+    }
+
+    /**
+     * Waits until every node has a /failsafe key that lists all members in Patroni's format, and returns the leader.
+     */
+    private static DemoNode awaitFailsafeKey(ClusterHarness harness) throws Exception {
+        harness.awaitAllStreaming();
+        Map<String, String> all = harness.nodes().stream()
+                .collect(Collectors.toMap(DemoNode::name, node -> "http://127.0.0.1:" + node.restPort() + "/patroni"));
+        for (DemoNode node : harness.nodes()) {
+            harness.await("all members in /failsafe", () -> harness.client()
+                    .document(node, "/failsafe")
+                    .filter(all::equals)
+                    .isPresent());
+        }
+        DemoNode leader = harness.leader();
+        // Wait a little longer, because a new primary rewrites the /failsafe key once before it relies on it.
+        harness.awaitWritesOn(leader, System.nanoTime() + TimeUnit.SECONDS.toNanos(4));
+        return leader;
+    }
+
+    private static boolean isActive(ClusterHarness harness, DemoNode node) throws InterruptedException {
+        return harness.client()
+                .document(node, "/patroni")
+                .filter(status -> Boolean.TRUE.equals(status.get("failsafe_mode_is_active")))
+                .isPresent();
+    }
+
+    private static void freeze(ClusterHarness harness, ExternalDcs store, DemoNode leader) throws Exception {
+        store.freeze();
+        long since = System.nanoTime();
+        long active = harness.await("failsafe mode on the primary", () -> isActive(harness, leader));
+        System.out.printf("MEASURED failsafe: active on %s after %.1f s%n", leader.name(), (active - since) / 1e9);
+    }
+
+    private static void writesContinueDuringADcsOutage(ClusterHarness harness, ExternalDcs store) throws Exception {
+        DemoNode leader = awaitFailsafeKey(harness);
+        String started = harness.awaitValue(leader, OperationsIT.START_TIME_QUERY);
+        long since = System.nanoTime();
+        freeze(harness, store, leader);
+        harness.awaitWritesOn(leader, since + TimeUnit.SECONDS.toNanos(40));
+        harness.awaitInLog(leader, CONTINUES_AS_LEADER);
+        harness.await(
+                "200 from /primary", () -> harness.status(leader, "/primary").equals(Optional.of(200)));
+        for (DemoNode node : harness.nodes()) {
+            assertThat(SwitchoverIT.request(node, "GET", "/metrics", ""))
+                    .containsPattern("patroni_failsafe_mode_is_active\\{.*} 1");
+        }
+        store.thaw();
+        harness.await("the end of failsafe mode", () -> !isActive(harness, leader));
+        assertThat(awaitFailsafeKey(harness)).isEqualTo(leader);
+        assertThat(harness.awaitValue(leader, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+        for (DemoNode other : harness.nodesExcept(leader)) {
+            assertThat(harness.writer(other).firstAfter(since)).isEmpty();
+        }
+        DirectWriter writer = harness.writer(leader);
+        List<DirectWriter.Ack> acks =
+                writer.acks().stream().filter(ack -> ack.sent() - since > 0).toList();
+        long sent = acks.get(acks.size() - 1).number() - acks.get(0).number() + 1;
+        System.out.printf(
+                "MEASURED failsafe: %d of %d writes acknowledged on %s%n", acks.size(), sent, store.provider());
+    }
+
+    private static String post(DemoNode node, String name) throws Exception {
+        return SwitchoverIT.request(node, "POST", "/failsafe", "{\"name\": \"" + name + "\"}");
+    }
+
+    private static void requestsAreChecked(ClusterHarness harness) throws Exception {
+        DemoNode leader = harness.leader();
+        DemoNode replica = harness.nodesExcept(leader).get(0);
+        assertThat(post(leader, replica.name())).isEqualTo("500 Running as a leader");
+        assertThat(post(replica, "stranger")).startsWith("403 ");
+        assertThat(post(replica, "")).startsWith("400 ");
+        assertThat(post(replica, leader.name())).isEqualTo("200 Accepted");
+        harness.killAgent(replica);
+        harness.start(replica);
+        harness.await("the acceptance after a restart", () -> isActive(harness, replica));
+    }
+
+    private static void theLeaderDemotesIfAMemberIsUnreachable(ClusterHarness harness, ExternalDcs store)
+            throws Exception {
+        DemoNode leader = awaitFailsafeKey(harness);
+        DemoNode replica = harness.nodesExcept(leader).get(0);
+        freeze(harness, store, leader);
+        harness.killAgent(replica);
+        long since = System.nanoTime();
+        long demoted = harness.await(
+                "a read-only former primary", () -> harness.isInRecovery(leader).orElse(false));
+        System.out.printf("MEASURED failsafe: read-only %.1f s after a member was killed%n", (demoted - since) / 1e9);
+        harness.awaitInLog(leader, "demoted self because DCS is not accessible and I was a leader");
+        store.thaw();
+        harness.start(replica);
+    }
+
+    /**
+     * Freezes the leader's agent during a DCS outage in which only failsafe mode keeps the primary running, and then
+     * restores the DCS. Each standby that accepted the leader's {@code POST /failsafe} refrains from promotion for a
+     * limited time. The guard process must kill the old primary before that time ends.
+     */
+    private static void theLeadersAgentIsFrozen(ClusterHarness harness, ExternalDcs store) throws Exception {
+        DemoNode leader = awaitFailsafeKey(harness);
+        long since = System.nanoTime();
+        freeze(harness, store, leader);
+        harness.awaitWritesOn(leader, since + TimeUnit.SECONDS.toNanos(TIMERS.ttl() + 5));
+        harness.freezeAgent(leader);
+        store.thaw();
+        DemoNode next = harness.awaitLeaderOtherThan(leader);
+        harness.awaitWritesOn(next, since);
+        harness.assertNoSplitBrain(leader, next, since);
+        harness.thawAgent(leader);
+        harness.awaitAllStreaming();
+    }
+}

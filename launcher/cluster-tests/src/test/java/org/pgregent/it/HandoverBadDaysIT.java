@@ -1,0 +1,228 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.it.ClusterHarness.run;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.sql.Connection;
+import java.sql.Statement;
+import java.util.Optional;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Tests switchovers and failovers while the leader or the candidate has a problem. */
+@Timeout(600)
+class HandoverBadDaysIT {
+
+    private static final String MUCH_WAL = "SELECT pg_logical_emit_message(true, 'load', repeat('x', 4000000))";
+
+    /**
+     * Creates a two-node cluster. Its embedded ZooKeeper needs both agents for a majority, which is acceptable because
+     * these tests kill no agent.
+     */
+    private static ClusterHarness pair(String name) throws Exception {
+        return ClusterHarness.create(name, 2, ClusterHarness.LONG_TTL);
+    }
+
+    private static DemoNode startWritersAndGetPrimary(ClusterHarness harness) throws Exception {
+        harness.startWriters();
+        return SyncSteps.awaitWrites(harness);
+    }
+
+    /** Freezes the standby's WAL receiver until it lags by more than maximum_lag_on_failover. Returns the receiver's pid. */
+    private static long makeLag(ClusterHarness harness, DemoNode primary, DemoNode standby) throws Exception {
+        long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
+        ClusterHarness.signal("STOP", receiver);
+        harness.execute(primary, MUCH_WAL);
+        harness.await(
+                "the leader to see the lag",
+                () -> harness.getJson(primary, "/regent/explain").toString().contains("maximum_lag_on_failover is"));
+        return receiver;
+    }
+
+    private static String failOver(ClusterHarness harness, DemoNode leader, DemoNode candidate) throws Exception {
+        return SwitchoverIT.handOver(harness, leader, "/failover", "{\"candidate\": \"" + candidate.name() + "\"}");
+    }
+
+    private static String switchOver(DemoNode leader, DemoNode candidate) throws Exception {
+        return SwitchoverIT.retryIfNoCandidate(() ->
+                SwitchoverIT.request(leader, "POST", "/switchover", SwitchoverIT.switchoverBody(leader, candidate)));
+    }
+
+    @Test
+    void aCrashedPrimaryIsRestartedIfItsOnlyStandbyLagsTooFar() throws Exception {
+        try (ClusterHarness harness =
+                pair("nobody-can-lead").withDynamic("primary_start_timeout", 0).started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            long receiver = makeLag(harness, primary, standby);
+
+            harness.killPostgres(primary);
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+            assertThat(harness.logOf(primary)).doesNotContain("Leader key released");
+
+            ClusterHarness.signal("CONT", receiver);
+            String end = harness.awaitValue(primary, "SELECT pg_current_wal_lsn()");
+            harness.awaitValue(standby, "SELECT 1 WHERE pg_last_wal_receive_lsn() >= '" + end + "'");
+            harness.killPostgres(primary);
+            assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
+        }
+    }
+
+    @Test
+    void aSwitchoverWaitsForALaggingCandidateAndReportsWhyItFails() throws Exception {
+        try (ClusterHarness harness = pair("lagging-candidate").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            long receiver = makeLag(harness, primary, standby);
+
+            assertThat(switchOver(primary, standby))
+                    .startsWith("503 Switchover failed: ")
+                    .contains("exceeds maximum replication lag");
+
+            int logged = harness.logOf(primary).length();
+            FutureTask<String> answer = new FutureTask<>(() -> switchOver(primary, standby));
+            new Thread(answer).start();
+            // A second query shows that the leader has seen the lag and has not given up.
+            harness.await(
+                    "the leader to wait",
+                    () -> harness.logOf(primary).substring(logged).split("switchover: querying").length > 2);
+            ClusterHarness.signal("CONT", receiver);
+            assertThat(answer.get()).startsWith("200");
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(standby);
+        }
+    }
+
+    @Test
+    void aSwitchoverToANodeWithAWrongConnectAddressIsRefused() throws Exception {
+        try (ClusterHarness harness = pair("wrong-address").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            String port = FreePorts.take(1).get(0).toString();
+            harness.edit(standby, config -> {
+                ClusterHarness.section(config, "postgresql").put("connect_address", "127.0.0.1:" + port);
+                return config;
+            });
+            harness.signalAgent(standby, "HUP");
+            harness.await(
+                    "the new address",
+                    () -> harness.getJson(primary, "/cluster").toString().contains("port=" + port));
+            Optional<Long> postmaster = harness.postmasterPid(primary);
+
+            assertThat(switchOver(primary, standby)).startsWith("503").contains("connect_address", "127.0.0.1:" + port);
+            assertThat(harness.postmasterPid(primary)).isEqualTo(postmaster);
+        }
+    }
+
+    @Test
+    void aFailoverIsPossibleAfterATablespaceWasLost() throws Exception {
+        try (ClusterHarness harness = pair("lost-tablespace").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            // Both servers are on one machine, so each needs the tablespace within its own data directory.
+            for (DemoNode node : harness.nodes()) {
+                harness.execute(node, "ALTER SYSTEM SET allow_in_place_tablespaces = on");
+                harness.execute(node, "SELECT pg_reload_conf()");
+                harness.awaitValue(node, "SELECT 1 WHERE current_setting('allow_in_place_tablespaces')::bool");
+            }
+            harness.execute(primary, "CREATE TABLESPACE lost LOCATION ''");
+            harness.execute(primary, "CREATE TABLE there TABLESPACE lost AS SELECT generate_series(1, 1000)");
+            String oid = harness.awaitValue(primary, "SELECT oid FROM pg_tablespace WHERE spcname = 'lost'");
+            run("rm", "-r", primary.dataDir().resolve("pg_tblspc").resolve(oid).toString());
+
+            assertThat(switchOver(primary, standby)).startsWith("503").contains("the checkpoint failed");
+            assertThat(failOver(harness, primary, standby)).startsWith("200");
+            assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
+            harness.assertNoSplitBrain(primary, standby);
+            assertThat(harness.awaitValue(standby, "SELECT count(*) FROM there"))
+                    .isEqualTo("1000");
+        }
+    }
+
+    private static void crashIntoEndlessRecovery(ClusterHarness harness, DemoNode primary) throws Exception {
+        // Replace a file that PostgreSQL's startup process reads before recovery with a named pipe. Opening the pipe
+        // blocks forever, so crash recovery never finishes.
+        Path file = primary.dataDir().resolve("pg_logical/replorigin_checkpoint");
+        Files.delete(file);
+        run("mkfifo", "-m", "666", file.toString());
+        harness.killPostgres(primary);
+        harness.awaitInLog(primary, "starting primary after failure");
+    }
+
+    @Test
+    void aFailoverDuringCrashRecoveryIsRefusedIfTheCandidateLacksSynchronousCommits() throws Exception {
+        try (ClusterHarness harness = SyncSteps.inMode(
+                        ClusterHarness.create("lacks-commits", 3, ClusterHarness.LONG_TTL), "on")
+                .withDynamic("maximum_lag_on_failover", 1 << 30)
+                .started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode synchronous = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode behind = SyncSteps.awaitVoters(harness, "/async", 1).get(0);
+            SyncSteps.holdBackWal(harness, primary, behind);
+            SyncSteps.awaitWrites(harness);
+            crashIntoEndlessRecovery(harness, primary);
+
+            assertThat(failOver(harness, primary, behind)).startsWith("503").contains("all synchronous commits");
+            assertThat(failOver(harness, primary, synchronous)).startsWith("200");
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(synchronous);
+        }
+    }
+
+    @Test
+    void aFailoverIsCarriedOutDuringTheLeadersCrashRecovery() throws Exception {
+        try (ClusterHarness harness = pair("endless-recovery").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            crashIntoEndlessRecovery(harness, primary);
+
+            assertThat(failOver(harness, primary, standby)).startsWith("200");
+            assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
+            harness.assertNoSplitBrain(primary, standby);
+        }
+    }
+
+    @Test
+    void aSmartShutdownIsFinishedAndThePrimaryRestarted() throws Exception {
+        try (ClusterHarness harness = pair("smart-shutdown").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            long postmaster = harness.postmasterPid(primary).orElseThrow();
+            try (Connection idle = harness.login(primary);
+                    Statement statement = idle.createStatement()) {
+                statement.execute("BEGIN");
+                ClusterHarness.signal("TERM", postmaster);
+                harness.await("the postmaster to exit", () -> ClusterHarness.isDead(postmaster));
+            }
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"off", "strict"})
+    void aStandbyIsPromotedAlthoughItsStateDirectoryIsReadOnly(String mode) throws Exception {
+        try (ClusterHarness harness =
+                SyncSteps.inMode(pair("full-state-" + mode), mode).started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            SyncSteps.awaitVoters(harness, mode.equals("off") ? "/replica" : "/sync", 1);
+            Optional<Long> postmaster = harness.postmasterPid(standby);
+            Files.setPosixFilePermissions(standby.stateDir(), PosixFilePermissions.fromString("r-x------"));
+            try {
+                assertThat(switchOver(primary, standby)).startsWith("200");
+                assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(standby);
+                assertThat(harness.postmasterPid(standby)).isEqualTo(postmaster);
+
+                harness.killPostgres(standby);
+                assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(standby);
+            } finally {
+                Files.setPosixFilePermissions(standby.stateDir(), PosixFilePermissions.fromString("rwx------"));
+            }
+        }
+    }
+}

@@ -1,0 +1,249 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.testkit.ServerProcess;
+import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/**
+ * Checks that no split brain occurs if the primary's keys disappear from the DCS while its agent is frozen and its
+ * PostgreSQL still accepts writes. Each scenario reproduces a split brain that the project's cluster simulator once
+ * found; the method comments give the simulator's random seeds.
+ */
+@Tag("long")
+@Timeout(900)
+class LostKeysIT {
+
+    private static final Duration DCS_TIMEOUT = ClusterHarness.WAIT_TIMEOUT;
+    private static final int TTL = 20;
+    private static final String PREFIX = "/service/demo/";
+
+    @TempDir
+    Path folder;
+
+    @Test
+    void losingThePrimarysKeysCausesNoSplitBrain() throws Exception {
+        try (ExternalDcs servers = new EtcdClusterIT().open(folder.resolve("etcd"));
+                ClusterHarness harness = cluster(servers);
+                Dcs store = DcsClients.retrying(DcsClusterContract.connect(servers, folder.resolve("onlooker")))) {
+            harness.startWriters();
+            leaderKeyDeletedDuringARestart(harness, store);
+            failoverAfterALongOutageInPause(harness, servers, store);
+            dcsLosesItsDataTwice(harness, store);
+        }
+    }
+
+    private ClusterHarness cluster(ExternalDcs servers) throws Exception {
+        ClusterHarness harness = ClusterHarness.create("lost-keys", 3, new LocalCluster.Timers(TTL, 1, 3))
+                .withDcs(servers.section(), servers.settings());
+        for (DemoNode node : harness.nodes()) {
+            harness.edit(node, config -> {
+                ClusterHarness.section(config, "postgresql")
+                        .put("bin_dir", createBinDir(node).toString());
+                return config;
+            });
+        }
+        return harness.started();
+    }
+
+    private Path freezePidFile(DemoNode node) {
+        return folder.resolve(node.name() + "-agent");
+    }
+
+    /**
+     * Creates a bin_dir in which {@code postgres} is a wrapper script. If the file {@link #freezePidFile} contains a pid,
+     * the script sends SIGSTOP to that process (the agent) when the server starts.
+     */
+    private Path createBinDir(DemoNode node) {
+        try {
+            Path programs = Files.createDirectories(folder.resolve(node.name() + "-bin"));
+            Path real = TestedPostgres.binDir();
+            try (Stream<Path> all = Files.list(real)) {
+                for (Path program : all.filter(p -> !p.endsWith("postgres")).toList()) {
+                    Files.createSymbolicLink(programs.resolve(program.getFileName()), program);
+                }
+            }
+            Path server = Files.writeString(programs.resolve("postgres"), """
+                    #!/bin/sh
+                    case "$*" in
+                      *--single*|*--version*|*" -C "*) ;;
+                      *) if rm "%1$s-fails-once" 2>/dev/null; then exit 1; fi
+                         if [ -s "%1$s" ]; then kill -STOP "$(cat "%1$s")"; fi ;;
+                    esac
+                    exec "%2$s/postgres" "$@"
+                    """.formatted(freezePidFile(node), real));
+            Files.setPosixFilePermissions(server, PosixFilePermissions.fromString("rwxr-xr-x"));
+            Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
+            return programs;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static void delete(Dcs store, String key) throws Exception {
+        store.delete(PREFIX + key, Expect.anything(), DCS_TIMEOUT);
+    }
+
+    /**
+     * Deletes all keys of the cluster. The leader key goes last; otherwise the agents could conclude that an operator
+     * had deleted only that key.
+     */
+    private static void deleteAll(Dcs store) throws Exception {
+        List<String> keys = store.readAll("/service/demo", DCS_TIMEOUT).entries().keySet().stream()
+                .sorted(Comparator.comparing(key -> key.endsWith("/leader")))
+                .toList();
+        for (String key : keys) {
+            store.delete(key, Expect.anything(), DCS_TIMEOUT);
+        }
+    }
+
+    /** Waits for the next leader, and checks that the old primary was dead or a standby by then. */
+    private static DemoNode awaitNextLeader(ClusterHarness harness, DemoNode old, long since) throws Exception {
+        DemoNode next = harness.awaitLeaderOtherThan(old);
+        assertThat(harness.isInRecovery(old)).as(old.name() + " takes writes").isNotEqualTo(Optional.of(false));
+        harness.awaitWritesOn(next, since);
+        harness.assertNoSplitBrain(old, next, since);
+        return next;
+    }
+
+    /**
+     * PostgreSQL crashes, its agent restarts it as primary and then hangs, and an operator deletes the leader key. No
+     * standby may be promoted while the old primary accepts writes. The simulator found this case with random seed
+     * 80654.
+     */
+    private void leaderKeyDeletedDuringARestart(ClusterHarness harness, Dcs store) throws Exception {
+        DemoNode old = harness.leader();
+        harness.awaitWritesOn(old, System.nanoTime());
+        long agent = harness.cluster().agent(old).orElseThrow().pid();
+        Files.writeString(freezePidFile(old), Long.toString(agent));
+        // This marker file makes the postgres wrapper script fail once. The first restart thus fails, and the agent
+        // reports in its member key that PostgreSQL is down.
+        Files.createFile(Path.of(freezePidFile(old) + "-fails-once"));
+
+        long killed = System.nanoTime();
+        harness.killPostgres(old);
+        ServerProcess.awaitStopped(agent);
+        Files.delete(freezePidFile(old));
+        delete(store, "leader");
+
+        awaitNextLeader(harness, old, killed);
+        harness.thawAgent(old);
+        harness.awaitAllStreaming();
+    }
+
+    /**
+     * In maintenance mode, where the primary runs without a lease, the DCS is unavailable until all leases have
+     * expired. An operator then resumes the cluster and requests a failover before the primary's agent has read the DCS
+     * again. The candidate must wait for the old primary to step down. The simulator found this case with random seed
+     * 102961.
+     */
+    private static void failoverAfterALongOutageInPause(ClusterHarness harness, ExternalDcs servers, Dcs store)
+            throws Exception {
+        DemoNode old = harness.leader();
+        DemoNode next = harness.nodesExcept(old).get(0);
+        String config = store.readAll("/service/demo", DCS_TIMEOUT)
+                .get(PREFIX + "config")
+                .orElseThrow()
+                .text();
+        // Raise loop_wait to 10 s. After a DCS outage the standbys wait only max(loop_wait, retry_timeout) + 2 s for
+        // the former leader's agent to return, and with loop_wait 1 that would be too short on a slow machine.
+        String slower = config.replaceFirst("\"loop_wait\": ?1,", "\"loop_wait\":10,");
+        assertThat(slower).isNotEqualTo(config);
+        put(store, "config", slower.replaceFirst("\\{", "{\"pause\":true,"));
+        for (DemoNode node : harness.nodes()) {
+            harness.await(node.name() + " has seen the pause", () -> harness.client()
+                    .document(node, "/patroni")
+                    .map(d -> d.get("pause"))
+                    .equals(Optional.of(true)));
+        }
+
+        servers.freeze();
+        TimeUnit.SECONDS.sleep(TTL);
+        harness.freezeAgent(old);
+        long frozen = System.nanoTime();
+        servers.thaw();
+        delete(store, "leader");
+        delete(store, "members/" + old.name());
+        put(store, "config", slower);
+        put(store, "failover", "{\"member\":\"" + next.name() + "\"}");
+
+        harness.awaitInLog(next, "waiting for the former leader " + old.name() + " to return");
+        harness.awaitWritesOn(old, frozen);
+        harness.thawAgent(old);
+        assertThat(awaitNextLeader(harness, old, frozen)).isEqualTo(next);
+        put(store, "config", config);
+        harness.awaitAllStreaming();
+    }
+
+    private static long countLogLines(ClusterHarness harness, DemoNode node, String fragment) throws IOException {
+        return harness.logOf(node)
+                .lines()
+                .filter(line -> line.contains(fragment))
+                .count();
+    }
+
+    private static void put(Dcs store, String key, String value) throws Exception {
+        assertThat(store.put(
+                                PREFIX + key,
+                                value.getBytes(StandardCharsets.UTF_8),
+                                Expect.anything(),
+                                Optional.empty(),
+                                DCS_TIMEOUT)
+                        .written())
+                .isTrue();
+    }
+
+    /**
+     * The DCS loses its data, so a standby waits one ttl before it may be promoted, in case the old primary is still
+     * running. The standby's agent hangs during that wait, and resumes just after the DCS has lost its data a second
+     * time. It must then wait again, because the current primary may still accept writes. The simulator found this case
+     * with random seed 106863.
+     */
+    private static void dcsLosesItsDataTwice(ClusterHarness harness, Dcs store) throws Exception {
+        DemoNode first = harness.leader();
+        DemoNode hanging = harness.nodesExcept(first).get(0);
+        String waiting = "the DCS has no /status key and may have lost its data";
+        long before = countLogLines(harness, hanging, waiting);
+        harness.freezeAgent(first);
+        deleteAll(store);
+        harness.await(
+                hanging.name() + " to wait for the end of the lease",
+                () -> countLogLines(harness, hanging, waiting) > before);
+        harness.freezeAgent(hanging);
+        harness.thawAgent(first);
+        // Look up the leader again: on a slow machine the first leader's lease may have expired and the third node
+        // taken over.
+        DemoNode leader = harness.leader();
+        harness.awaitWritesOn(leader, System.nanoTime());
+        TimeUnit.SECONDS.sleep(TTL);
+
+        long frozen = System.nanoTime();
+        harness.freezeAgent(leader);
+        deleteAll(store);
+        harness.thawAgent(hanging);
+
+        awaitNextLeader(harness, leader, frozen);
+        harness.thawAgent(leader);
+        harness.awaitAllStreaming();
+    }
+}

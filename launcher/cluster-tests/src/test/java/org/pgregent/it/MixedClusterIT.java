@@ -1,0 +1,195 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/**
+ * Migrates a cluster from Patroni to pgregent as docs/coming-from-patroni.md describes: one node at a time, with the
+ * same configuration file, data directory and DCS. While both are running, the test performs switchovers and failovers
+ * between them in both directions.
+ */
+@Tag("long")
+@Timeout(900)
+class MixedClusterIT {
+
+    /**
+     * The timers are ttl 20 s (the shortest that Patroni accepts), loop_wait 1 s and retry_timeout 9 s. That
+     * retry_timeout is the longest that this ttl allows, so that a Patroni leader does not demote itself when the DCS
+     * responds slowly.
+     */
+    static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 9);
+
+    @TempDir
+    Path folder;
+
+    @Test
+    void migratesOneNodeAtATime() throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness =
+                        ClusterHarness.create("mixed", 2, TIMERS).withDcs(store.section(), store.settings())) {
+            DemoNode one = harness.nodes().get(0);
+            DemoNode two = harness.nodes().get(1);
+            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
+            try (PatroniAgent first = PatroniAgent.start(harness, one)) {
+                harness.await("a leader", () -> harness.client().leader().isPresent());
+                refusesToStartWhilePatroniRuns(harness, one);
+                try (PatroniAgent second = PatroniAgent.start(harness, two)) {
+                    harness.awaitAllStreaming();
+                    harness.startWriters();
+                    replacePatroni(harness, ctl, second);
+                }
+                switchOverInBothDirections(harness, ctl, one, two);
+                failOverInBothDirections(harness, first, two);
+            }
+            harness.start(one);
+            harness.awaitAllStreaming();
+            assertThat(ctl.run("list", "-f", "tsv").lines()).hasSize(3);
+        }
+    }
+
+    /**
+     * The cluster has synchronous mode, a physical slot, and a logical slot (which pgregent does not support). The
+     * primary must keep running unchanged when pgregent replaces Patroni and when the cluster is resumed.
+     */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void migrationKeepsThePrimaryItsSynchronousStandbyAndItsSlots(boolean allAtOnce) throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness = ClusterHarness.create("modes", 2, TIMERS)
+                        .withDynamic("synchronous_mode", true)
+                        .withDynamic(
+                                "slots",
+                                Map.of(
+                                        "barman",
+                                        Map.of("type", "physical"),
+                                        "changes",
+                                        Map.of("database", "postgres", "plugin", "pgoutput")))
+                        .withDcs(store.section(), store.settings())) {
+            DemoNode one = harness.nodes().get(0);
+            DemoNode two = harness.nodes().get(1);
+            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
+            String names = "SHOW synchronous_standby_names";
+            String slot = "SELECT slot_name FROM pg_replication_slots WHERE slot_name = 'barman'";
+            String started;
+            try (PatroniAgent first = PatroniAgent.start(harness, one)) {
+                harness.await("a leader", () -> harness.client().leader().isPresent());
+                try (PatroniAgent second = PatroniAgent.start(harness, two)) {
+                    harness.awaitAllStreaming();
+                    harness.await("synchronous replication", () -> !harness.awaitValue(one, names)
+                            .isEmpty());
+                    assertThat(harness.awaitValue(one, slot)).isEqualTo("barman");
+                    started = harness.awaitValue(one, OperationsIT.START_TIME_QUERY);
+                    ctl.run("pause", "--wait");
+                    OperationsIT.awaitStatusField(harness, "pause", true);
+                    second.stop();
+                }
+                if (!allAtOnce) {
+                    harness.start(two);
+                    ctl.run("resume", "--wait");
+                    OperationsIT.awaitStatusField(harness, "pause", false);
+                    harness.awaitAllStreaming();
+                    ctl.run("pause", "--wait");
+                    OperationsIT.awaitStatusField(harness, "pause", true);
+                }
+                first.stop();
+            }
+            harness.start(one);
+            if (allAtOnce) {
+                harness.start(two);
+            }
+            for (DemoNode node : harness.nodes()) {
+                harness.await("our agent", () -> harness.status(node, "/regent/explain")
+                        .equals(Optional.of(200)));
+            }
+            ctl.run("resume", "--wait");
+            OperationsIT.awaitStatusField(harness, "pause", false);
+            harness.awaitAllStreaming();
+            harness.awaitInLog(one, "ERROR: slots", "is not supported by this version");
+            // Wait longer than ttl. If the agent wrongly stopped PostgreSQL or dropped the slot, it would do so within
+            // this time.
+            TimeUnit.SECONDS.sleep(TIMERS.ttl() + 5);
+            assertThat(harness.leader()).isEqualTo(one);
+            assertThat(harness.awaitValue(one, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+            assertThat(harness.awaitValue(one, names)).isNotEmpty();
+            assertThat(harness.awaitValue(one, slot)).isEqualTo("barman");
+        }
+    }
+
+    /**
+     * Starts pgregent while Patroni still manages the same node and data directory. pgregent must exit without touching
+     * PostgreSQL.
+     */
+    private static void refusesToStartWhilePatroniRuns(ClusterHarness harness, DemoNode node) throws Exception {
+        String started = harness.awaitValue(node, OperationsIT.START_TIME_QUERY);
+        harness.start(node);
+        Process ours = harness.cluster().agent(node).orElseThrow();
+        harness.await("our agent's end", () -> !ours.isAlive());
+        assertThat(ours.exitValue()).as(harness.logsOf(node)).isEqualTo(1);
+        assertThat(harness.awaitValue(node, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+        assertThat(harness.isStandby(node)).isFalse();
+    }
+
+    private static void replacePatroni(ClusterHarness harness, PatroniCtl ctl, PatroniAgent patroni) throws Exception {
+        DemoNode node = patroni.node();
+        String started = harness.awaitValue(node, OperationsIT.START_TIME_QUERY);
+        ctl.run("pause", "--wait");
+        // patronictl's --wait gives up after one HA cycle, so wait until every node reports the pause.
+        OperationsIT.awaitStatusField(harness, "pause", true);
+        patroni.stop();
+        harness.start(node);
+        harness.await("our agent", () -> harness.status(node, "/regent/explain").equals(Optional.of(200)));
+        ctl.run("resume", "--wait");
+        harness.awaitAllStreaming();
+        assertThat(harness.awaitValue(node, OperationsIT.START_TIME_QUERY))
+                .as("PostgreSQL on " + node.name() + " went on")
+                .isEqualTo(started);
+    }
+
+    private static void switchOverInBothDirections(
+            ClusterHarness harness, PatroniCtl ctl, DemoNode patroni, DemoNode ours) throws Exception {
+        for (DemoNode next : new DemoNode[] {ours, patroni}) {
+            DemoNode old = harness.leader();
+            long since = System.nanoTime();
+            ctl.switchOver(harness, next);
+            harness.awaitWritesOn(next, since);
+            System.out.printf(
+                    "MEASURED mixed: no writes for %.2f s from %s to %s%n",
+                    harness.assertNoSplitBrain(old, next, since) / 1e9, old.name(), next.name());
+            harness.awaitAllStreaming();
+        }
+    }
+
+    private static void failOverInBothDirections(ClusterHarness harness, PatroniAgent patroni, DemoNode ours)
+            throws Exception {
+        DemoNode theirs = patroni.node();
+        long since = System.nanoTime();
+        patroni.kill();
+        harness.killPostgres(theirs);
+        harness.awaitWritesOn(ours, since);
+        harness.assertNoSplitBrain(theirs, ours, since);
+
+        try (PatroniAgent again = PatroniAgent.start(harness, theirs)) {
+            harness.awaitAllStreaming();
+            long then = System.nanoTime();
+            harness.killAgentAndPostgres(ours);
+            harness.awaitWritesOn(theirs, then);
+            harness.assertNoSplitBrain(ours, theirs, then);
+            harness.start(ours);
+            harness.awaitAllStreaming();
+            again.stop();
+        }
+        harness.awaitLeaderOtherThan(theirs);
+    }
+}

@@ -1,0 +1,114 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Tests that a three-node cluster recovers from operator mistakes and from a second failure during recovery. */
+class OperatorBadDaysIT extends SharedCluster {
+    @Override
+    ClusterHarness create(String name) throws Exception {
+        return ClusterHarness.create(name, 3, ClusterHarness.SHORT_TTL);
+    }
+
+    private DemoNode otherStandby() {
+        return harness.nodesExcept(primary).get(1);
+    }
+
+    @Test
+    void aStandbyIsPromotedManually() throws Exception {
+        awaitInLogAfter(standby, () -> shell(standby, "pg_ctl promote -W -s -D data"), "pg_rewind exit code=0");
+
+        assertPrimaryUndisturbed();
+    }
+
+    @Test
+    void thePrimaryIsRestartedWithPgCtl() throws Exception {
+        // Ignore the exit code of pg_ctl: after it has stopped the server, the agent may start the server first, and
+        // then pg_ctl fails.
+        shell(primary, "pg_ctl restart -s -D data -l restart.log || true");
+
+        assertThat(awaitHealthy()).isEqualTo(primary);
+    }
+
+    @Test
+    void theInitSystemStartsTheFormerPrimaryBeforeItsAgent() throws Exception {
+        harness.killGuard(primary);
+        DemoNode next = failOver(primary);
+        shell(primary, "pg_ctl start -s -D data -l boot.log");
+        harness.execute(primary, "CREATE TABLE on_the_former_primary ()");
+
+        harness.start(primary);
+
+        assertThat(awaitHealthy()).isEqualTo(next);
+        assertThat(harness.awaitValue(primary, "SELECT to_regclass('on_the_former_primary') IS NULL"))
+                .isEqualTo("t");
+    }
+
+    @Test
+    void aStandbyIsStartedWithTheLeadersName() throws Exception {
+        harness.terminate(standby);
+        Map<String, Object> own = harness.configuration(standby);
+        harness.edit(standby, config -> {
+            config.put("name", primary.name());
+            return config;
+        });
+
+        awaitInLogAfter(standby, () -> harness.start(standby), "there is already a node named");
+
+        assertThat(harness.cluster().agent(standby).orElseThrow().waitFor()).isNotZero();
+        assertPrimaryUndisturbed();
+        harness.edit(standby, config -> own);
+        harness.start(standby);
+    }
+
+    @Test
+    void theSlotOfAStandbyIsDropped() throws Exception {
+        harness.awaitValue(primary, """
+                SELECT pg_drop_replication_slot(slot_name)::text FROM pg_replication_slots
+                 WHERE slot_name = '%s' AND (active_pid IS NULL OR pg_terminate_backend(active_pid))""".formatted(standby.name()));
+
+        assertPrimaryUndisturbed();
+    }
+
+    @Test
+    void twoStandbysNameEachOtherInReplicatefrom() throws Exception {
+        setLocally(standby, "tags", "replicatefrom", otherStandby().name());
+        harness.awaitValue(otherStandby(), "SELECT 1 FROM pg_stat_replication");
+
+        setLocally(otherStandby(), "tags", "replicatefrom", standby.name());
+
+        harness.awaitValue(primary, "SELECT 1 FROM pg_stat_replication HAVING count(*) = 2");
+        awaitHealthy();
+        setLocally(standby, "tags", "replicatefrom", null);
+        setLocally(otherStandby(), "tags", "replicatefrom", null);
+    }
+
+    @Test
+    void theLeaderDiesDuringABaseBackup() throws Exception {
+        harness.terminate(standby);
+        shell(standby, "rm -r data");
+        setLocally(standby, "postgresql", "basebackup", Map.of("max-rate", "2M"));
+        harness.start(standby);
+        harness.awaitValue(primary, "SELECT 1 FROM pg_stat_replication WHERE state = 'backup'");
+
+        assertThat(failOver(primary)).isEqualTo(otherStandby());
+
+        harness.start(primary);
+        setLocally(standby, "postgresql", "basebackup", null);
+    }
+
+    @Test
+    void theNewPrimaryDiesRightAfterItsPromotion() throws Exception {
+        DemoNode second = failOver(primary);
+        DemoNode third = failOver(second);
+        assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(third);
+
+        harness.start(primary);
+        harness.start(second);
+
+        assertThat(awaitHealthy()).isEqualTo(third);
+    }
+}

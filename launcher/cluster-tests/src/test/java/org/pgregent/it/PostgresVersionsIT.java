@@ -1,0 +1,62 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.nio.file.Path;
+import java.util.Optional;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.FieldSource;
+import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Runs a cluster on every major version of PostgreSQL that the README lists. */
+@Tag("long")
+@Timeout(900)
+class PostgresVersionsIT {
+
+    private static final String SYNCHRONOUS =
+            "{\"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"ANY 1 (*)\"}}}";
+
+    @ParameterizedTest(name = "PostgreSQL {0}")
+    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
+    void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow(int version) throws Exception {
+        Optional<Path> programs = TestedPostgres.binDir(version);
+        if (programs.isEmpty()) {
+            System.out.printf("NOT TESTED: PostgreSQL %d is not installed%n", version);
+        }
+        assumeTrue(programs.isPresent(), () -> "PostgreSQL " + version + " is not installed");
+        try (ClusterHarness harness = ClusterHarness.create("postgres-" + version, 3, ClusterHarness.SHORT_TTL)
+                .withPostgres(programs.get())
+                // With primary_start_timeout 0, the agent does not restart a crashed primary, and another node takes
+                // over at once.
+                .withDynamic("primary_start_timeout", 0)
+                .started()) {
+            DemoNode old = harness.leader();
+            assertThat(harness.awaitValue(old, "SHOW server_version")).startsWith(version + ".");
+            harness.startWriters();
+            // With synchronous replication the failover must not lose an acknowledged row.
+            assertThat(SwitchoverIT.request(old, "PATCH", "/config", SYNCHRONOUS))
+                    .startsWith("200 ");
+            harness.await("commits that wait for a standby", () -> harness.query(old, "SHOW synchronous_standby_names")
+                    .equals(Optional.of("ANY 1 (*)")));
+            harness.awaitWritesOn(old, System.nanoTime());
+
+            // Create a table whose WAL reaches no standby, so that the old primary diverges and needs pg_rewind after
+            // the failover.
+            RejoinIT.stopSendingWal(harness, old);
+            harness.execute(old, "SET synchronous_commit TO local; CREATE TABLE only_there ()");
+            harness.killPostgres(old);
+            DemoNode next = harness.awaitLeaderOtherThan(old);
+            harness.awaitAllStreaming();
+            harness.awaitInLog(old, "running pg_rewind from");
+
+            assertThat(SwitchoverIT.handOver(harness, next, "/switchover", SwitchoverIT.switchoverBody(next, old)))
+                    .isEqualTo("200 Successfully switched over to \"%s\"".formatted(old.name()));
+            harness.awaitAllStreaming();
+            assertThat(SwitchoverIT.missingRows(harness, old)).isEmpty();
+        }
+    }
+}

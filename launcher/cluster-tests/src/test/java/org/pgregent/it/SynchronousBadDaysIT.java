@@ -1,0 +1,123 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.it.SyncSteps.SHOW_STANDBY_NAMES;
+import static org.pgregent.it.SyncSteps.assertNoRowIsLost;
+import static org.pgregent.it.SyncSteps.awaitVoters;
+import static org.pgregent.it.SyncSteps.awaitWrites;
+import static org.pgregent.it.SyncSteps.inMode;
+import static org.pgregent.it.SyncSteps.returnsStatus;
+
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/** Tests production incidents in which commits wait for a synchronous standby. */
+@Timeout(600)
+class SynchronousBadDaysIT {
+
+    /**
+     * The timers combine the default loop_wait with a very long ttl (300 s). No member key expires during a test, so
+     * the primary's agent cannot rely on the DCS to detect a lost standby.
+     */
+    private static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(300, 10, 10);
+
+    @TempDir
+    Path folder;
+
+    /**
+     * Freezes the synchronous standby and checks that the primary replaces it with the other standby, so that commits
+     * resume. To the primary, a frozen standby looks like a lost machine or a network partition: the connection stays
+     * open, but no WAL is confirmed.
+     */
+    @ParameterizedTest
+    @ValueSource(strings = {"on", "strict", "quorum"})
+    void theSynchronousStandbyFreezes(String mode) throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness = create("silent-" + mode, 3, mode, store)) {
+            DemoNode spare = harness.nodes().get(2);
+            // Tag the third node nofailover, which keeps it out of synchronous_standby_names at first. Commits then
+            // depend on a single standby even in quorum mode.
+            harness.edit(spare, config -> {
+                config.put("tags", Map.of("nofailover", true));
+                return config;
+            });
+            harness.started().startWriters();
+            DemoNode primary = awaitWrites(harness);
+            DemoNode silent = harness.nodesExcept(primary).get(0);
+            String path = mode.equals("quorum") ? "/quorum" : "/sync";
+            harness.await(
+                    "one voter",
+                    () -> returnsStatus(harness, silent, path, 200) && !returnsStatus(harness, spare, path, 200));
+            harness.execute(primary, "ALTER SYSTEM SET wal_sender_timeout = 0");
+            harness.awaitValue(primary, "SELECT pg_reload_conf()");
+            // Wait before freezing the standby. For a while after synchronous replication is reconfigured, the leader
+            // checks its standbys more often than usual, so the measured commit stall would be unrealistically short.
+            TimeUnit.SECONDS.sleep(20);
+
+            harness.freezeAgent(silent);
+            harness.freezePostgres(silent);
+            long frozen = System.nanoTime();
+            try {
+                awaitWrites(harness);
+                report("silent standby, " + mode, harness, primary, frozen);
+                assertThat(harness.awaitValue(primary, SHOW_STANDBY_NAMES)).contains(spare.name());
+                harness.await("the spare standby votes", () -> returnsStatus(harness, spare, path, 200));
+            } finally {
+                harness.thawPostgres(silent);
+                harness.thawAgent(silent);
+            }
+            assertNoRowIsLost(harness);
+        }
+    }
+
+    @Test
+    void thePrimarysPostgresIsKilledInStrictMode() throws Exception {
+        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+                ClusterHarness harness =
+                        create("strict-restart", 2, "strict", store).started()) {
+            harness.startWriters();
+            DemoNode primary = awaitWrites(harness);
+            DemoNode standby = awaitVoters(harness, "/sync", 1).get(0);
+            for (int round = 0; round < 3; round++) {
+                TimeUnit.SECONDS.sleep(6);
+                harness.killPostgres(primary);
+                long killed = System.nanoTime();
+                long admitted = harness.await(
+                        "clients are admitted",
+                        () -> harness.writer(primary).acks().stream().anyMatch(ack -> ack.sent() - killed > 0)
+                                && returnsStatus(harness, primary, "/primary", 200));
+                report("strict mode after a kill", harness, primary, killed);
+                System.out.printf("MEASURED /primary answers 200 after %.2f s%n", (admitted - killed) / 1e9);
+            }
+            assertThat(assertNoRowIsLost(harness)).isEqualTo(primary);
+            assertThat(harness.awaitValue(standby, "SHOW wal_retrieve_retry_interval"))
+                    .isEqualTo("500ms");
+        }
+    }
+
+    private static ClusterHarness create(String name, int size, String mode, ExternalDcs store) throws Exception {
+        return inMode(ClusterHarness.create(name, size, TIMERS), mode).withDcs(store.section(), store.settings());
+    }
+
+    /** Prints the longest time between two acknowledged commits since the fault. */
+    private static void report(String situation, ClusterHarness harness, DemoNode primary, long fault) {
+        List<DirectWriter.Ack> acks = harness.writer(primary).acks();
+        long longest = 0;
+        for (int i = 1; i < acks.size(); i++) {
+            if (acks.get(i).nanos() - fault > 0) {
+                longest =
+                        Math.max(longest, acks.get(i).nanos() - acks.get(i - 1).nanos());
+            }
+        }
+        System.out.printf("MEASURED %s: no commit for %.2f s%n", situation, longest / 1e9);
+    }
+}

@@ -1,0 +1,2 @@
+/** Integration tests on complete clusters, with real agents and real PostgreSQL servers. */
+package org.pgregent.it;

@@ -1,0 +1,109 @@
+package org.pgregent.launcher.ctl;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.FailureMessages;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
+import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.ctl.console.Format;
+import org.pgregent.launcher.ctl.console.MemberTable;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** The common logic of demote-cluster and promote-cluster, which turn a cluster into a standby cluster and back. */
+abstract class StandbyClusterCommand extends CtlCommand {
+
+    private final String verb;
+    private final String noun;
+    private final String leaderAfter;
+
+    @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
+    private Optional<String> name = Optional.empty();
+
+    @Option(names = "--force", description = "Do not ask for confirmation.")
+    private boolean force;
+
+    /** @param leaderAfter the role that the leader has once the command has completed */
+    StandbyClusterCommand(String verb, String noun, String leaderAfter) {
+        this.verb = verb;
+        this.noun = noun;
+        this.leaderAfter = leaderAfter;
+    }
+
+    abstract Map<String, Object> change() throws CtlException;
+
+    @Override
+    final int run() throws CtlException {
+        Map<String, Object> change = change();
+        Cluster cluster = cluster(name);
+        ClusterState state = cluster.state();
+        Member leader = state.leader()
+                .orElseThrow(() -> new CtlException("Cluster has no leader, " + noun + " is not possible"));
+        if (leader.role().equals(leaderAfter)) {
+            throw new CtlException("Cluster is already in the required state");
+        }
+        terminal().println("Current cluster topology");
+        terminal().println(new MemberTable(state).list(Format.pretty, false));
+        if (!force && !terminal().confirm("Are you sure you want to " + verb + " " + state.scope() + " cluster?")) {
+            throw new CtlException("Aborted cluster " + noun);
+        }
+        sendPatch(leader, change, "Failed to " + verb + " " + state.scope() + " cluster: ");
+        awaitCompletion(cluster);
+        terminal().println(new MemberTable(cluster.state()).list(Format.pretty, false));
+        return 0;
+    }
+
+    private void sendPatch(Member leader, Map<String, Object> change, String failed) throws CtlException {
+        String url = MemberSelection.api(leader);
+        try {
+            rejectPgregent(url);
+            Answer answer =
+                    connector().api().send("PATCH", url + "/config", Optional.of(change), MemberApi.SHORT_TIMEOUT);
+            if (!answer.isOk()) {
+                // The message prefix is repeated on purpose, because patronictl also prints it twice.
+                throw new CtlException(failed + failed + "/config PATCH " + answer.describe());
+            }
+        } catch (IOException e) {
+            throw new CtlException(failed + FailureMessages.of(e));
+        }
+    }
+
+    /** Throws if the leader runs pgregent, which does not support standby clusters and would elect no leader. */
+    private void rejectPgregent(String url) throws IOException, CtlException {
+        Answer answer = connector().api().get(url + "/regent/explain");
+        boolean ours = answer.isOk()
+                && Json.object(answer.body())
+                        .filter(document -> document.containsKey("changes"))
+                        .isPresent();
+        if (ours || answer.status() == 403) {
+            throw new CtlException("pgregent does not support standby clusters yet: nothing was changed");
+        }
+    }
+
+    private void awaitCompletion(Cluster cluster) throws CtlException {
+        String last = "";
+        while (true) {
+            terminal().sleep(Duration.ofSeconds(1));
+            ClusterState now = cluster.state();
+            String role = now.leader().map(Member::role).orElse("None");
+            String state = now.leader().flatMap(member -> member.text("state")).orElse("None");
+            if (role.equals(leaderAfter) && (state.equals("running") || state.equals("streaming"))) {
+                terminal().printTimestamped("cluster is successfully " + verb + "d");
+                return;
+            }
+            terminal()
+                    .printTimestamped("cluster is unlocked: " + (now.leader().isPresent() ? "False" : "True")
+                            + ", leader role: "
+                            + role + ", leader state: " + state
+                            + (last.isEmpty() || last.equals(state) ? "" : ", previous leader state: '" + last + "'"));
+            last = state;
+        }
+    }
+}

@@ -1,0 +1,132 @@
+package org.pgregent.launcher.ctl.client;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpRequest.BodyPublisher;
+import java.net.http.HttpRequest.BodyPublishers;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.Map;
+import java.util.Optional;
+import javax.net.ssl.SSLContext;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.launcher.config.ClientConfig;
+import org.pgregent.launcher.rest.client.RestRequests;
+
+/** Calls the members over HTTP, with the credentials and the certificate from the {@code ctl} configuration section. */
+public final class HttpMemberApi implements MemberApi {
+
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
+
+    private final ClientConfig config;
+    private final boolean insecure;
+    private Optional<HttpClient> plain = Optional.empty();
+    private Optional<HttpClient> encrypted = Optional.empty();
+
+    public HttpMemberApi(ClientConfig config, boolean insecure) {
+        this.config = config;
+        this.insecure = insecure;
+    }
+
+    @Override
+    public Answer send(String method, String url, Optional<Map<String, Object>> body, Duration timeout)
+            throws IOException, CtlException {
+        HttpRequest.Builder request;
+        try {
+            URI address = URI.create(url);
+            if (method.equals("GET") && "http".equals(address.getScheme()) && address.getHost() != null) {
+                return plainGet(address, timeout);
+            }
+            request = RestRequests.to(address);
+        } catch (IllegalArgumentException e) {
+            throw new CtlException("'" + url + "' is not a valid REST API URL: use a URL such as http://10.0.0.1:8008");
+        }
+        BodyPublisher content = body.map(Json::spaced)
+                .map(json -> BodyPublishers.ofString(json, StandardCharsets.UTF_8))
+                .orElse(BodyPublishers.noBody());
+        request.timeout(timeout).method(method, content);
+        if (body.isPresent()) {
+            request.header("Content-Type", "application/json");
+        }
+        authorization(method, url).ifPresent(login -> request.header("Authorization", login));
+        try {
+            HttpResponse<String> response =
+                    client(url.startsWith("https:")).send(request.build(), BodyHandlers.ofString());
+            return new Answer(response.statusCode(), response.body());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CtlException.Aborted();
+        }
+    }
+
+    /** Uses HttpURLConnection, because HttpClient loads more slowly and delays the JVM's exit by 0.3 s. */
+    private Answer plainGet(URI address, Duration timeout) throws IOException {
+        HttpURLConnection connection = (HttpURLConnection) address.toURL().openConnection();
+        connection.setInstanceFollowRedirects(false);
+        connection.setConnectTimeout((int) CONNECT_TIMEOUT.toMillis());
+        connection.setReadTimeout((int) timeout.toMillis());
+        connection.setRequestProperty("Connection", "close");
+        authorization("GET", address.toString())
+                .ifPresent(login -> connection.setRequestProperty("Authorization", login));
+        int status = connection.getResponseCode();
+        try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
+            return new Answer(status, body == null ? "" : new String(body.readAllBytes(), StandardCharsets.UTF_8));
+        }
+    }
+
+    /**
+     * Returns the Authorization header. GET requests outside /regent/ need none and get none, because a member's
+     * address in the DCS may be stale, and another machine could receive the password.
+     */
+    private Optional<String> authorization(String method, String url) {
+        return config.credentials()
+                .filter(login -> !method.equals("GET") || url.contains("/regent/"))
+                .map(login -> "Basic " + Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)));
+    }
+
+    private HttpClient client(boolean tls) throws IOException, CtlException {
+        if (tls) {
+            if (encrypted.isEmpty()) {
+                encrypted = Optional.of(client(ReloadingTls.of(files()).context()));
+            }
+            return encrypted.get();
+        }
+        if (plain.isEmpty()) {
+            plain = Optional.of(client(EmptySslContext.context()));
+        }
+        return plain.get();
+    }
+
+    private static HttpClient client(SSLContext context) {
+        return HttpClient.newBuilder()
+                .version(HttpClient.Version.HTTP_1_1)
+                .followRedirects(HttpClient.Redirect.NEVER)
+                .connectTimeout(CONNECT_TIMEOUT)
+                .sslContext(context)
+                .build();
+    }
+
+    private TlsFiles files() {
+        Optional<Path> certificate = config.text("ctl.certfile").map(Path::of);
+        return new TlsFiles(
+                config.text("ctl.cacert")
+                        .or(() -> config.text("restapi.cafile"))
+                        .map(Path::of),
+                certificate,
+                certificate.isEmpty()
+                        ? Optional.empty()
+                        : config.text("ctl.keyfile").map(Path::of),
+                config.text("ctl.keyfile_password"),
+                !insecure && !config.flag("ctl.insecure"));
+    }
+}

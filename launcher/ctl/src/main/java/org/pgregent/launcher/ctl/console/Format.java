@@ -1,0 +1,9 @@
+package org.pgregent.launcher.ctl.console;
+
+public enum Format {
+    pretty,
+    tsv,
+    json,
+    yaml,
+    yml
+}

@@ -1,0 +1,217 @@
+package org.pgregent.pg.copy;
+
+import java.io.IOException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.process.ChildEnvironment;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.Programs;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs archive_command for the WAL files that a stopped server has not archived yet. They would be lost once the node
+ * is rewound or follows another. A broken archive delays the node by some minutes but does not block it.
+ */
+final class PendingWalArchiver {
+
+    private static final Logger LOG = LoggerFactory.getLogger(PendingWalArchiver.class);
+
+    /** Matches the .ready files that PostgreSQL's archiver handles: WAL segments, timeline and backup history files. */
+    private static final Pattern READY =
+            Pattern.compile("([0-9A-F]{8}\\.history|[0-9A-F]{24}(?:\\.partial|\\.[0-9A-F]{8}\\.backup)?)\\.ready");
+
+    private static final Pattern PLACEHOLDER = Pattern.compile("%([pf%])");
+    private static final int ROUNDS = 3;
+    private static final Duration NO_PROGRESS_TIMEOUT = Duration.ofMinutes(10);
+
+    private static final int FAILURES_IN_A_ROW = 3;
+    private static final int MAX_LOGGED_FILES = 20;
+
+    /** The archive_command timeout for one file, enough for 1 GB. When it expires, the other files are skipped. */
+    private static final Duration FILE_TIMEOUT = Duration.ofMinutes(5);
+
+    private static final Duration FORMER_PRIMARY_TIMEOUT = Duration.ofMinutes(1);
+
+    private final Programs programs;
+    private final Path dataDir;
+    private final Path conf;
+
+    PendingWalArchiver(Programs programs, Path dataDir, Path conf) {
+        this.programs = programs;
+        this.dataDir = dataDir;
+        this.conf = conf;
+    }
+
+    /** Archives the pending WAL before it is removed. Failures are logged, not thrown. */
+    void archive(Deadline deadline) throws InterruptedException {
+        archive(false, deadline);
+    }
+
+    /**
+     * Archives the WAL files that a former primary could not archive before it was stopped, and would delete as a
+     * standby. The timeout is short, because the node cannot take part in a leader election meanwhile.
+     */
+    void archiveOfFormerPrimary(ControlData controlData) throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(FORMER_PRIMARY_TIMEOUT);
+        if (controlData.read(deadline).wasPrimary() && Files.notExists(dataDir.resolve("backup_label"))) {
+            archive(true, deadline);
+        }
+    }
+
+    private void archive(boolean becomesStandby, Deadline deadline) throws InterruptedException {
+        List<String> missing = new ArrayList<>();
+        String lastError;
+        try {
+            missing.addAll(ready());
+            String mode = missing.isEmpty() ? "off" : setting("archive_mode", deadline);
+            // With archive_mode=always, the standby archives these files itself.
+            if (mode.equals("off") || becomesStandby && mode.equals("always")) {
+                return;
+            }
+            int count = missing.size();
+            LOG.info("Archiving {} WAL file(s) that PostgreSQL did not archive before it stopped", count);
+            lastError = archive(missing, command(deadline), deadline);
+        } catch (PostgresException e) {
+            lastError = e.getMessage();
+        }
+        if (!missing.isEmpty()) {
+            LOG.warn(
+                    "This node will discard WAL files that could not be archived: {}{} ({} in all). {}. Check whether"
+                            + " the archive has them; if not, point-in-time recovery cannot cross the gap: take a new"
+                            + " base backup as soon as archiving works",
+                    String.join(", ", missing.subList(0, Math.min(MAX_LOGGED_FILES, missing.size()))),
+                    missing.size() > MAX_LOGGED_FILES ? ", … " + missing.get(missing.size() - 1) : "",
+                    missing.size(),
+                    lastError);
+        }
+    }
+
+    /** Lists unarchived files, history files first: once archived, they stop other nodes from reusing a timeline. */
+    private List<String> ready() throws PostgresException {
+        Path wal = dataDir.resolve("pg_wal");
+        List<String> names = new ArrayList<>();
+        try (DirectoryStream<Path> entries = Files.newDirectoryStream(status(), "*.ready")) {
+            for (Path entry : entries) {
+                Matcher m = READY.matcher(entry.getFileName().toString());
+                if (m.matches() && Files.exists(wal.resolve(m.group(1)))) {
+                    names.add(m.group(1));
+                }
+            }
+        } catch (NoSuchFileException none) {
+            return List.of();
+        } catch (IOException e) {
+            throw new PostgresException(
+                    "cannot list the WAL files to archive in " + status() + ": " + e.getMessage(), e);
+        }
+        names.sort(Comparator.comparing((String name) -> !name.endsWith(".history"))
+                .thenComparing(Comparator.naturalOrder()));
+        return names;
+    }
+
+    private Path status() {
+        return dataDir.resolve("pg_wal/archive_status");
+    }
+
+    private String command(Deadline deadline) throws PostgresException, InterruptedException {
+        if (PgVersions.ARCHIVE_LIBRARY.isIn(PgVersions.ofDataDirectory(dataDir))
+                && !setting("archive_library", deadline).isEmpty()) {
+            throw new PostgresException("archive_library is set, and only a running server can use that");
+        }
+        String command = setting("archive_command", deadline);
+        if (command.isBlank()) {
+            throw new PostgresException("archive_mode is on and archive_command is empty");
+        }
+        return command;
+    }
+
+    /** Reads a parameter with {@code postgres -C}, which evaluates the files as the server does. */
+    private String setting(String name, Deadline deadline) throws PostgresException, InterruptedException {
+        List<String> command = new ArrayList<>(List.of(programs.find("postgres").toString(), "-D", dataDir.toString()));
+        if (Files.exists(conf)) {
+            command.add("--config-file=" + conf);
+        }
+        // Suppress warnings about the configuration, which would be mistaken for part of the value.
+        command.addAll(List.of("--log_min_messages=fatal", "-C", name));
+        return String.join(
+                "\n",
+                Commands.run(command, Commands.C_LOCALE, deadline).orThrow().lines());
+    }
+
+    /** Archives the files in {@code missing}, dropping each archived one from the list. Returns the last error. */
+    private String archive(List<String> missing, String command, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        String lastError = "Archiving timed out";
+        Deadline progressDeadline = deadline.atMost(NO_PROGRESS_TIMEOUT);
+        for (int round = 0; round < ROUNDS && !missing.isEmpty(); round++) {
+            if (round > 0) {
+                deadline.pause(Duration.ofSeconds(1));
+            }
+            int failures = 0;
+            for (Iterator<String> files = missing.iterator();
+                    files.hasNext() && failures < FAILURES_IN_A_ROW && !progressDeadline.hasPassed(); ) {
+                String file = files.next();
+                Commands.Result result = run(expand(command, file), deadline.atMost(FILE_TIMEOUT));
+                if (result.isSuccess()) {
+                    files.remove();
+                    markDone(file);
+                    failures = 0;
+                    progressDeadline = deadline.atMost(NO_PROGRESS_TIMEOUT);
+                } else {
+                    lastError = "archive_command failed for " + file + " with exit code " + result.exitCode() + ": "
+                            + result.outputTail();
+                    failures++;
+                }
+            }
+        }
+        return lastError;
+    }
+
+    private Commands.Result run(String command, Deadline deadline) throws PostgresException, InterruptedException {
+        Map<String, String> environment = new HashMap<>(System.getenv());
+        ChildEnvironment.cleanForServer(environment);
+        return Commands.run(
+                List.of("sh", "-c", "cd \"$1\" && exec sh -c \"$2\"", "sh", dataDir.toString(), command),
+                environment,
+                deadline);
+    }
+
+    static String expand(String command, String file) {
+        return PLACEHOLDER
+                .matcher(command)
+                .replaceAll(found -> Matcher.quoteReplacement(
+                        switch (found.group(1)) {
+                            case "p" -> "pg_wal/" + file;
+                            case "f" -> file;
+                            default -> "%";
+                        }));
+    }
+
+    private void markDone(String file) throws PostgresException {
+        try {
+            Files.move(
+                    status().resolve(file + ".ready"),
+                    status().resolve(file + ".done"),
+                    StandardCopyOption.REPLACE_EXISTING);
+        } catch (IOException e) {
+            throw new PostgresException("cannot mark " + file + " as archived: " + DataDirectory.reason(e), e);
+        }
+    }
+}

@@ -1,0 +1,48 @@
+package org.pgregent.pg;
+
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideOutsideOfPackage;
+import static com.tngtech.archunit.lang.conditions.ArchConditions.onlyDependOnClassesThat;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.library.Architectures.layeredArchitecture;
+
+import com.tngtech.archunit.core.importer.ClassFileImporter;
+import org.junit.jupiter.api.Test;
+
+/** Checks the package dependencies of the adapter, which may use only the port and model packages of ha-core. */
+class ArchitectureTest {
+
+    @Test
+    void theAdapterDependsOnlyOnPortsAndModel() {
+        classes()
+                .should(onlyDependOnClassesThat(resideOutsideOfPackage("org.pgregent..")
+                        .or(resideInAnyPackage(
+                                "org.pgregent.pg..", "org.pgregent.core.port..", "org.pgregent.core.model.."))))
+                .check(new ClassFileImporter().importPath("target/classes"));
+    }
+
+    @Test
+    void eachPackageDependsOnlyOnLowerLayers() {
+        layeredArchitecture()
+                .consideringOnlyDependenciesInLayers()
+                .layer("ports")
+                .definedBy("org.pgregent.pg")
+                .layer("copy")
+                .definedBy("org.pgregent.pg.copy")
+                .layer("observe")
+                .definedBy("org.pgregent.pg.observe")
+                .layer("config")
+                .definedBy("org.pgregent.pg.config")
+                .layer("process")
+                .definedBy("org.pgregent.pg.process")
+                .whereLayer("ports")
+                .mayNotBeAccessedByAnyLayer()
+                .whereLayer("copy")
+                .mayOnlyBeAccessedByLayers("ports")
+                .whereLayer("observe")
+                .mayOnlyBeAccessedByLayers("ports", "copy")
+                .whereLayer("config")
+                .mayOnlyBeAccessedByLayers("ports", "copy", "observe")
+                .check(new ClassFileImporter().importPath("target/classes"));
+    }
+}

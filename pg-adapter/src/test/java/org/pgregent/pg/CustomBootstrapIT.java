@@ -1,0 +1,197 @@
+package org.pgregent.pg;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.pgregent.pg.PgFixture.LONG;
+import static org.pgregent.pg.PgFixture.await;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.PostgresView.DataDir;
+import org.pgregent.core.model.Role;
+import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.pg.config.ConnInfo;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PgConfig.Bootstrap;
+import org.pgregent.pg.config.PgConfig.CustomBootstrap;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.PgProcess;
+
+/** Tests custom bootstrap methods, post_bootstrap and custom replica creation methods with real servers. */
+@Tag("long")
+class CustomBootstrapIT {
+
+    private static final String HEAD = "#!/bin/bash\nset -e\nfor a in \"$@\"; do case $a in"
+            + " --datadir=*) dir=${a#*=} ;; --connstring=*) from=${a#*=} ;; esac; done\n";
+
+    @TempDir
+    Path tempDir;
+
+    private Path script(String name, String body) throws Exception {
+        String told = "echo \"" + name + " $* PGPASSFILE=$PGPASSFILE PGOPTIONS=$PGOPTIONS\" >> '" + log() + "'\n";
+        Path file = Files.writeString(tempDir.resolve(name), HEAD + told + body + "\n");
+        return Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
+    }
+
+    private Path log() {
+        return tempDir.resolve("log");
+    }
+
+    private String last(String name) throws Exception {
+        return Files.readAllLines(log()).stream()
+                .filter(line -> line.startsWith(name + " "))
+                .reduce((first, second) -> second)
+                .orElseThrow();
+    }
+
+    private static String program(String name) throws Exception {
+        return PgFixture.PROGRAMS.find(name).toString();
+    }
+
+    private PgFixture node(String name, CustomBootstrap custom, Optional<String> postBootstrap) throws Exception {
+        Path home = tempDir.resolve("node-" + name);
+        return new PgFixture(PgFixture.withBootstrap(
+                PgFixture.config(home, name, FreePorts.take(), PgFixture.USERS),
+                new Bootstrap(List.of(), List.of(), Optional.of(custom), postBootstrap)));
+    }
+
+    @Test
+    void customCommandsBootstrapCloneAndRestoreACluster() throws Exception {
+        Path make = script(
+                "make",
+                "[ ! -e \"$dir\" ]\n" + program("initdb")
+                        + " -D \"$dir\" -U postgres -N -k --locale=C -E UTF8 -A scram-sha-256 --pwfile=<(echo another)"
+                        + " > /dev/null");
+        Path set = script(
+                "set",
+                "[ $(stat -c %a \"$PGHOST\") = 700 ]\n[ ! -e '" + tempDir + "/fail' ]\n" + program("psql")
+                        + " -w -v ON_ERROR_STOP=1 -d \"$1\""
+                        + " -c 'CREATE TABLE t AS SELECT 1 AS x' -c 'CREATE ROLE replicator'");
+        Map<String, Object> options = new LinkedHashMap<>(Map.of("checksums", true));
+        CustomBootstrap custom = new CustomBootstrap("own", make + " now", options, true, false, Map.of());
+        try (PgFixture a = node("a", custom, Optional.of(set.toString()))) {
+            assertThat(a.postgres.initializesByCommand()).isTrue();
+            aFailedPostBootstrapLeavesTheClusterUnfinished(a);
+            a.primary();
+            assertThat(Files.readAllLines(log()))
+                    .as("the second try goes on with the data of the first")
+                    .filteredOn(line -> line.startsWith("make "))
+                    .hasSize(1);
+            assertThat(last("make"))
+                    .startsWith("make now --scope=it's a scope --datadir=" + a.dataDir() + " --checksums=True ");
+            assertThat(last("set"))
+                    .as("only by a socket in a folder that no other user may enter")
+                    .matches("set dbname=postgres user=postgres host=/\\S+/pgregent\\d+ port="
+                            + a.config.network().port() + " PGPASSFILE=" + tempDir
+                            + "/node-a/pgpass PGOPTIONS=-c synchronous_commit=local -c statement_timeout=0");
+            assertThat(a.query("SELECT rolcanlogin AND rolreplication FROM pg_roles WHERE rolname = 'replicator'"))
+                    .as("a role that was there is given what it lacks")
+                    .isEqualTo("t");
+            cloneWithCustomMethod(a);
+            restore(a);
+            bootstrapServerExitsWithItsAgent(a);
+        }
+    }
+
+    private void aFailedPostBootstrapLeavesTheClusterUnfinished(PgFixture a) throws Exception {
+        Path fail = Files.createFile(tempDir.resolve("fail"));
+        assertThatThrownBy(() -> a.postgres.initialize(PostgresSettings.NONE, LONG))
+                .isInstanceOf(PostgresException.class)
+                .hasMessageStartingWith("set failed with exit code 1");
+        assertThat(a.serverProcesses()).isEmpty();
+        assertThat(a.view().dataDir()).isEqualTo(DataDir.UNFINISHED);
+        assertThat(a.dataDir().resolve("global/pg_control")).exists();
+        Files.delete(fail);
+    }
+
+    private void cloneWithCustomMethod(PgFixture a) throws Exception {
+        Path copy = script(
+                "copy",
+                "[ ! -e \"$dir\" ]\n" + program("pg_basebackup") + " -w -D \"$dir\" -d \"$from\" -X stream -c fast");
+        Map<String, Object> ways = Map.of(
+                "create_replica_methods",
+                List.of("broken", "copy"),
+                "broken",
+                Map.of("command", "/bin/false", "keep_data", true),
+                "copy",
+                Map.of("command", copy.toString()));
+        a.postgres.syncSlots(new SlotPlan(List.of("b"), List.of(), new TreeMap<>()), LONG);
+        try (PgFixture b = new PgFixture(tempDir, "b")) {
+            b.postgres.cloneFrom(
+                    new PostgresSettings(new TreeMap<>(), ways, List.of()), Optional.of(a.upstream()), LONG);
+            b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
+            await("streaming", () -> b.view().isStreaming());
+            assertThat(last("copy"))
+                    .startsWith("copy --scope=it's a scope --role=replica --datadir=" + b.dataDir()
+                            + " --connstring=dbname=postgres user=replicator host=127.0.0.1 port="
+                            + a.config.network().port() + " PGPASSFILE="
+                            + b.config.directories().pgpass() + " ");
+            assertThat(Files.readString(log()))
+                    .doesNotContain(PgFixture.USERS.replication().password().orElseThrow());
+        }
+    }
+
+    /** Bootstraps a cluster from a base backup and replays all archived WAL. */
+    private void restore(PgFixture a) throws Exception {
+        Path backup = tempDir.resolve("backup");
+        Path restore = script(
+                "restore",
+                "cp -a '" + backup + "' \"$dir\"; mv \"$dir\"/pg_wal/0* '" + tempDir
+                        + "'; touch \"$dir/recovery.signal\"");
+        PgConfig.Credentials user = PgFixture.USERS.replication();
+        String source = ConnInfo.forScripts(
+                "postgres", user, "127.0.0.1", a.config.network().port());
+        Commands.run(
+                        List.of(program("pg_basebackup"), "-D", backup.toString(), "-d", source, "-c", "fast"),
+                        Map.of("PGPASSWORD", user.password().orElseThrow()),
+                        Deadline.in(LONG),
+                        line -> {})
+                .orThrow();
+        Map<String, String> recovery =
+                Map.of("restore_command", "cp '" + tempDir + "/%f' %p", "recovery_target_action", "promote");
+        CustomBootstrap custom = new CustomBootstrap("backup", restore.toString(), Map.of(), true, false, recovery);
+        try (PgFixture c = node("c", custom, Optional.empty())) {
+            Files.createDirectories(c.dataDir().getParent());
+            c.primary();
+            assertThat(c.view().role()).contains(Role.PRIMARY);
+            assertThat(c.view().wal().timeline()).as("it ended its recovery").contains(new Timeline(2));
+            assertThat(c.query("SELECT count(*) FROM t")).isEqualTo("1");
+            assertThat(c.query("SHOW restore_command")).isEmpty();
+        }
+    }
+
+    /** A server that was started for a bootstrap must exit when its agent dies. */
+    private static void bootstrapServerExitsWithItsAgent(PgFixture a) throws Exception {
+        a.postgres.stop(StopMode.FAST, LONG);
+        PgConfig.Directories folders = a.config.directories();
+        try (PgProcess process = new PgProcess(PgFixture.PROGRAMS, folders.dataDir(), folders.stateDir())) {
+            Thread agent = new Thread(() -> {
+                try {
+                    process.startBound(List.of("-D", folders.dataDir().toString()), Deadline.in(LONG));
+                    await("it is open", () -> process.announcedState().equals("ready"));
+                } catch (Exception e) {
+                    throw new IllegalStateException(e);
+                }
+            });
+            agent.start();
+            agent.join();
+            await("nothing of it lives", () -> a.serverProcesses().isEmpty());
+            assertThat(process.postmaster()).isEmpty();
+        }
+    }
+}
