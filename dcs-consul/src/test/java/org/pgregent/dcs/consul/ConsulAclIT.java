@@ -35,13 +35,13 @@ class ConsulAclIT {
     private static final String WRONG = "b8a5a1a0-6c11-4c6c-9f60-000000000000";
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static ConsulServer consul;
 
     @BeforeAll
     static void start() throws Exception {
-        consul = ConsulServer.start(folder, ConsulServer.Options.acl(MANAGEMENT));
+        consul = ConsulServer.start(directory, ConsulServer.Options.acl(MANAGEMENT));
     }
 
     @AfterAll

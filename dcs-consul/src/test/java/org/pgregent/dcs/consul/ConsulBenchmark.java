@@ -34,8 +34,8 @@ final class ConsulBenchmark {
 
     public static void main(String[] args) throws Exception {
         for (int count : new int[] {1, 3}) {
-            Path folder = Files.createTempDirectory("consul-figures");
-            try (ConsulServer consul = ConsulServer.start(folder, ConsulServer.Options.plain(count))) {
+            Path directory = Files.createTempDirectory("consul-figures");
+            try (ConsulServer consul = ConsulServer.start(directory, ConsulServer.Options.plain(count))) {
                 System.out.println(count + " server(s), asked through one that does not lead if there is one");
                 int leader = consul.leader();
                 measureLatencies(consul, (leader + 1) % count);

@@ -15,11 +15,11 @@ import org.pgregent.dcs.testkit.DcsFixture;
 class ConsulContractIT extends DcsContract {
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     @Override
     protected DcsFixture openFixture() throws Exception {
-        return new Servers(ConsulServer.start(folder, ConsulServer.Options.plain(3)), new AtomicInteger());
+        return new Servers(ConsulServer.start(directory, ConsulServer.Options.plain(3)), new AtomicInteger());
     }
 
     private record Servers(ConsulServer consul, AtomicInteger turn) implements DcsFixture {

@@ -39,13 +39,13 @@ class ConsulExpiryIT {
     private static final Duration CALL = Duration.ofSeconds(30);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static ConsulServer consul;
 
     @BeforeAll
     static void start() throws Exception {
-        consul = ConsulServer.start(folder, ConsulServer.Options.plain(3));
+        consul = ConsulServer.start(directory, ConsulServer.Options.plain(3));
     }
 
     @AfterAll

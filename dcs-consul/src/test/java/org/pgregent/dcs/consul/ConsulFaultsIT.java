@@ -47,7 +47,7 @@ class ConsulFaultsIT {
     private static final Duration IN_TIME = SHORT.plusSeconds(10);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static ConsulServer consul;
     private TcpProxy network;
@@ -55,7 +55,7 @@ class ConsulFaultsIT {
 
     @BeforeAll
     static void start() throws Exception {
-        consul = ConsulServer.start(folder);
+        consul = ConsulServer.start(directory);
     }
 
     @AfterAll

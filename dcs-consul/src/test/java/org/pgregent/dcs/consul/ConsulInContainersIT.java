@@ -25,7 +25,7 @@ class ConsulInContainersIT extends DcsContract {
     private static final int PORT = 8500;
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     @Override
     protected DcsFixture openFixture() throws Exception {
@@ -42,7 +42,7 @@ class ConsulInContainersIT extends DcsContract {
                         "-hcl=session_ttl_min = \"1s\" performance { raft_multiplier = 1 } disable_update_check = true");
         consul.start();
         try {
-            InContainer fixture = new InContainer(consul, new TcpProxy(consul.getMappedPort(PORT)), folder);
+            InContainer fixture = new InContainer(consul, new TcpProxy(consul.getMappedPort(PORT)), directory);
             fixture.awaitServing();
             return fixture;
         } catch (Exception e) {
@@ -52,7 +52,7 @@ class ConsulInContainersIT extends DcsContract {
     }
 
     /** A Consul container behind a TCP proxy that simulates network faults. */
-    private record InContainer(GenericContainer<?> consul, TcpProxy network, Path folder) implements DcsFixture {
+    private record InContainer(GenericContainer<?> consul, TcpProxy network, Path directory) implements DcsFixture {
 
         void awaitServing() throws Exception {
             try (Dcs dcs = connect("probe")) {
@@ -95,7 +95,7 @@ class ConsulInContainersIT extends DcsContract {
         public Dcs connect(String node) throws Exception {
             return new ConsulProvider()
                     .connect(new DcsConfig(
-                            "consul", Map.of("host", "127.0.0.1:" + network.port()), node, folder, ttl()));
+                            "consul", Map.of("host", "127.0.0.1:" + network.port()), node, directory, ttl()));
         }
 
         @Override

@@ -36,14 +36,14 @@ class ConsulServicesIT {
     private static final Duration CALL = Duration.ofSeconds(30);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static ConsulServer consul;
     private static ConsulHttp http;
 
     @BeforeAll
     static void start() throws Exception {
-        consul = ConsulServer.start(folder);
+        consul = ConsulServer.start(directory);
         http = new ConsulHttp(ConsulSettings.parse("consul", consul.section(0)));
     }
 

@@ -37,7 +37,7 @@ class ConsulTlsIT {
     private static final Duration CALL = Duration.ofSeconds(30);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static TestCertificates ca;
     private static Issued client;
@@ -46,11 +46,11 @@ class ConsulTlsIT {
 
     @BeforeAll
     static void start() throws Exception {
-        ca = TestCertificates.in(folder.resolve("authority"));
+        ca = TestCertificates.in(directory.resolve("authority"));
         client = ca.issue("client");
-        right = ConsulServer.start(folder.resolve("right"), ConsulServer.Options.tls(ca, "IP:127.0.0.1", true));
+        right = ConsulServer.start(directory.resolve("right"), ConsulServer.Options.tls(ca, "IP:127.0.0.1", true));
         wrongName = ConsulServer.start(
-                folder.resolve("wrong"), ConsulServer.Options.tls(ca, "DNS:elsewhere.example", false));
+                directory.resolve("wrong"), ConsulServer.Options.tls(ca, "DNS:elsewhere.example", false));
     }
 
     @AfterAll
@@ -117,7 +117,7 @@ class ConsulTlsIT {
 
     @Test
     void aServerFromAnUntrustedCaIsRefused() throws Exception {
-        TestCertificates stranger = TestCertificates.in(folder.resolve("stranger"));
+        TestCertificates stranger = TestCertificates.in(directory.resolve("stranger"));
         Map<String, Object> section = withClient(client.certificate(), client.key());
         section.put("cacert", stranger.ca().toString());
         assertRefused(right, section, "consul.cacert", "127.0.0.1");
@@ -145,7 +145,7 @@ class ConsulTlsIT {
         try (Dcs dcs = wrongName.connect(section, "n1", CALL)) {
             assertEventuallyRefused(dcs, "consul.scheme", "https");
         }
-        try (ConsulServer plain = ConsulServer.start(folder.resolve("plain"))) {
+        try (ConsulServer plain = ConsulServer.start(directory.resolve("plain"))) {
             Map<String, Object> tls = new HashMap<>(plain.section(0));
             tls.put("scheme", "https");
             try (Dcs dcs = plain.connect(tls, "n1", CALL)) {
@@ -156,10 +156,10 @@ class ConsulTlsIT {
 
     @Test
     void reloadsARenewedClientCertificateWithoutARestart() throws Exception {
-        TestCertificates stranger = TestCertificates.in(folder.resolve("other"));
+        TestCertificates stranger = TestCertificates.in(directory.resolve("other"));
         Issued notTaken = stranger.issue("client");
-        Path certificate = Files.copy(notTaken.certificate(), folder.resolve("client.crt"));
-        Path key = Files.copy(notTaken.key(), folder.resolve("client.key"));
+        Path certificate = Files.copy(notTaken.certificate(), directory.resolve("client.crt"));
+        Path key = Files.copy(notTaken.key(), directory.resolve("client.key"));
         try (Dcs dcs = right.connect(withClient(certificate, key), "n1", CALL)) {
             assertEventuallyRefused(dcs, "consul.cert", "consul.key");
             Files.copy(client.certificate(), certificate, StandardCopyOption.REPLACE_EXISTING);

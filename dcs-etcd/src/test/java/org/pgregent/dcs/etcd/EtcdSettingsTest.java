@@ -114,7 +114,7 @@ class EtcdSettingsTest {
     }
 
     @Test
-    void rejectsInvalidSettings(@TempDir Path folder) throws Exception {
+    void rejectsInvalidSettings(@TempDir Path directory) throws Exception {
         assertRefused(Map.of(), "etcd3.hosts", "missing", "host:port");
         assertRefused(Map.of("hosts", " , "), "etcd3.hosts", "empty");
         assertRefused(Map.of("host", "e1,e2"), "etcd3.host", "2 servers", "etcd3.hosts");
@@ -134,7 +134,7 @@ class EtcdSettingsTest {
         assertRefused(Map.of("url", "http://user@e1"), "etcd3.url", "password");
         Map<String, Object> https = with(HOST, "protocol", "https");
         assertRefused(with(https, "cacert", "/no/such"), "etcd3.cacert", "/no/such", "cannot be read");
-        Path file = Files.createFile(folder.resolve("empty.pem"));
+        Path file = Files.createFile(directory.resolve("empty.pem"));
         assertRefused(with(https, "key", file), "etcd3.cert", "missing");
         assertThatThrownBy(() -> connect(with(https, "cacert", file)))
                 .isInstanceOf(DcsRefusedException.class)

@@ -36,7 +36,7 @@ import org.pgregent.dcs.testkit.TestCertificates.Issued;
 class TlsIT {
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     private static TestCertificates ca;
     private static TestCertificates untrustedCa;
@@ -45,8 +45,8 @@ class TlsIT {
 
     @BeforeAll
     static void start() throws Exception {
-        ca = TestCertificates.in(folder.resolve("ours"));
-        untrustedCa = TestCertificates.in(folder.resolve("theirs"));
+        ca = TestCertificates.in(directory.resolve("ours"));
+        untrustedCa = TestCertificates.in(directory.resolve("theirs"));
         own = ca.issue("agent", "DNS:agent");
         server = EtcdServer.start(EtcdServer.Setup.of(1).withTls(ca, true));
     }
@@ -87,7 +87,7 @@ class TlsIT {
 
     @Test
     void certificateAndKeyMayBeOneFile() throws Exception {
-        Path both = folder.resolve("both.pem");
+        Path both = directory.resolve("both.pem");
         Files.writeString(both, Files.readString(own.certificate()) + Files.readString(own.key()));
         Map<String, Object> section = validSection();
         section.put("cert", both.toString());
@@ -187,8 +187,8 @@ class TlsIT {
      */
     @Test
     void reloadsChangedCertificateFiles() throws Exception {
-        Path cert = folder.resolve("rotating.crt");
-        Path key = folder.resolve("rotating.key");
+        Path cert = directory.resolve("rotating.crt");
+        Path key = directory.resolve("rotating.key");
         copy(own, cert, key);
         AtomicInteger hints = new AtomicInteger();
         try (Dcs dcs = EtcdTestSupport.connect(section(ca.ca(), cert, key));

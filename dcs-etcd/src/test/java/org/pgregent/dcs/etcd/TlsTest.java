@@ -15,10 +15,10 @@ import org.pgregent.dcs.testkit.TestCertificates;
 class TlsTest {
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private Path openssl(String out, String arguments) throws Exception {
-        Path file = folder.resolve(out);
+        Path file = directory.resolve(out);
         String command = "openssl " + arguments + " -out " + file;
         assertThat(new ProcessBuilder(command.split(" ")).inheritIO().start().waitFor())
                 .as(command)
@@ -49,7 +49,7 @@ class TlsTest {
 
     @Test
     void aMismatchedKeyIsRefusedWithItsPath() throws Exception {
-        TestCertificates authority = TestCertificates.in(folder.resolve("authority"));
+        TestCertificates authority = TestCertificates.in(directory.resolve("authority"));
         Path key = authority.issue("other").key();
         assertThatThrownBy(
                         () -> tls(authority.issue("agent").certificate(), key).read())

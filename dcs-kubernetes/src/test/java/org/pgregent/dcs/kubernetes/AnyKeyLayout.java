@@ -26,8 +26,8 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
     }
 
     @Override
-    public Map<String, String> labels(String folder) {
-        return Map.of("test", id(folder));
+    public Map<String, String> labels(String directory) {
+        return Map.of("test", id(directory));
     }
 
     @Override
@@ -62,14 +62,14 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
     }
 
     @Override
-    public List<KeyMapping> mappings(String folder, ApiObject object) {
+    public List<KeyMapping> mappings(String directory, ApiObject object) {
         Stream<String> stored = object.annotations().keySet().stream()
                 .filter(name -> name.startsWith("k"))
                 .map(name -> name.substring(1, name.length() - 1).replace('_', '/'));
         return Stream.concat(Stream.of("a"), stored)
-                .map(name -> mapping(prefixOf(folder) + "/" + name))
+                .map(name -> mapping(prefixOf(directory) + "/" + name))
                 .filter(place ->
-                        place.object().equals(object.name()) && place.key().startsWith(folder + "/"))
+                        place.object().equals(object.name()) && place.key().startsWith(directory + "/"))
                 .toList();
     }
 

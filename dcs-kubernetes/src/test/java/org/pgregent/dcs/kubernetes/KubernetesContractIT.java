@@ -18,7 +18,7 @@ import org.pgregent.dcs.testkit.TcpProxy;
 class KubernetesContractIT extends DcsContract {
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     boolean useEndpoints() {
         return true;
@@ -26,11 +26,11 @@ class KubernetesContractIT extends DcsContract {
 
     @Override
     protected DcsFixture openFixture() throws Exception {
-        ApiServer server = ApiServer.start(folder);
+        ApiServer server = ApiServer.start(directory);
         TcpProxy proxy = new TcpProxy(server.port());
         KubernetesSettings settings = KubernetesSettings.parse(Map.of(
                 "use_endpoints", useEndpoints(), "kubeconfig", server.kubeconfig("https://127.0.0.1:" + proxy.port())));
-        ApiAccess access = ApiAccess.find(settings, Map.of(), folder);
+        ApiAccess access = ApiAccess.find(settings, Map.of(), directory);
         return new DcsFixture() {
             private final Set<String> tests = new HashSet<>();
 
@@ -66,7 +66,7 @@ class KubernetesContractIT extends DcsContract {
                         server.addPod("n" + i + "-" + test, "10.1.0." + i, Map.of("test", test));
                     }
                 }
-                OwnPod pod = new OwnPod(node, Files.createDirectories(folder.resolve(node)), Optional.empty());
+                OwnPod pod = new OwnPod(node, Files.createDirectories(directory.resolve(node)), Optional.empty());
                 return new KubernetesDcs(
                         new ApiClient(access, settings), new AnyKeyLayout(settings, pod), pod, Duration.ofSeconds(30));
             }

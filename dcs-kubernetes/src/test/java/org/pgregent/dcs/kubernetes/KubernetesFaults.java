@@ -167,20 +167,20 @@ abstract class KubernetesFaults extends TwoPodFixture {
 
     @Test
     void reloadsTheServiceAccountToken() throws Exception {
-        Files.writeString(folder.resolve("token"), "expired");
+        Files.writeString(directory.resolve("token"), "expired");
         KubernetesSettings settings = KubernetesSettings.parse(Map.of());
         ApiClient api = new ApiClient(
                 ApiAccess.find(
                         settings,
                         Map.of("KUBERNETES_SERVICE_HOST", "127.0.0.1", "KUBERNETES_SERVICE_PORT", "" + server.port()),
-                        folder),
+                        directory),
                 settings);
         ObjectName pod = new ObjectName(ObjectName.Resource.PODS, name1);
         assertThatThrownBy(() -> api.get(pod, DcsDeadline.in(SHORT)))
                 .isInstanceOf(DcsUnavailableException.class)
                 .hasMessageNotContaining("expired");
 
-        Files.writeString(folder.resolve("token"), ApiServer.AGENT_TOKEN + "\n");
+        Files.writeString(directory.resolve("token"), ApiServer.AGENT_TOKEN + "\n");
 
         assertThat(api.get(pod, DcsDeadline.in(CALL)).exists()).isTrue();
     }

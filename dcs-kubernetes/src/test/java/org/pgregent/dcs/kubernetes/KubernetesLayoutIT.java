@@ -256,7 +256,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
         server.call("DELETE", "pods/" + name1 + "?gracePeriodSeconds=0", "");
         server.addPod(name1, "10.1.0.9", labels);
         if (!same) {
-            Files.delete(folder.resolve(name1).resolve("volume"));
+            Files.delete(directory.resolve(name1).resolve("volume"));
         }
         Dcs next = connect(name1, Map.of());
         Expect seen = Expect.at(read(next, leader).orElseThrow().version());

@@ -14,7 +14,7 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 class KubernetesSettingsTest {
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void eachProblemIsNamedWithItsValue() {
@@ -61,7 +61,7 @@ class KubernetesSettingsTest {
     }
 
     private ApiAccess access(String kubeconfig, Map<String, Object> section) throws Exception {
-        Path file = Files.writeString(folder.resolve("config"), kubeconfig);
-        return ApiAccess.find(KubernetesSettings.parse(section), Map.of("KUBECONFIG", file.toString()), folder);
+        Path file = Files.writeString(directory.resolve("config"), kubeconfig);
+        return ApiAccess.find(KubernetesSettings.parse(section), Map.of("KUBECONFIG", file.toString()), directory);
     }
 }

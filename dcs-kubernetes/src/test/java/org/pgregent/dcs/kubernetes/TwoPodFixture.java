@@ -39,7 +39,7 @@ abstract class TwoPodFixture {
     static final Duration LONG_TTL = Duration.ofHours(1);
 
     @TempDir
-    static Path folder;
+    static Path directory;
 
     static ApiServer server;
 
@@ -59,7 +59,7 @@ abstract class TwoPodFixture {
 
     @BeforeAll
     static void start() throws Exception {
-        server = ApiServer.start(folder);
+        server = ApiServer.start(directory);
     }
 
     @AfterAll
@@ -91,10 +91,10 @@ abstract class TwoPodFixture {
         KubernetesSettings settings = KubernetesSettings.parse(section);
         OwnPod pod = new OwnPod(
                 name,
-                Files.createDirectories(folder.resolve(name)),
+                Files.createDirectories(directory.resolve(name)),
                 Optional.of(Files.writeString(terminationLog(name), "")));
         Dcs dcs = new KubernetesDcs(
-                new ApiClient(ApiAccess.find(settings, Map.of(), folder), settings),
+                new ApiClient(ApiAccess.find(settings, Map.of(), directory), settings),
                 new PatroniLayout(settings, pod, LONG_TTL),
                 pod,
                 Duration.ofSeconds(5));
@@ -103,7 +103,7 @@ abstract class TwoPodFixture {
     }
 
     static Path terminationLog(String pod) {
-        return folder.resolve(pod + ".log");
+        return directory.resolve(pod + ".log");
     }
 
     Lease acquireLeaderKey(Dcs dcs, String name) throws DcsException {
