@@ -72,8 +72,8 @@ class RestIT {
             assertThat(sample(metrics, "pgregent_lease_remaining_seconds"))
                     .isBetween(0.1, (double) ClusterHarness.SHORT_TTL.ttl());
             assertThat(sample(metrics, "pgregent_guard_armed")).isEqualTo(1);
-            assertThat(sample(metrics, "pgregent_pass_duration_seconds_count")).isPositive();
-            assertThat(sample(metrics, "pgregent_store_request_duration_seconds_count"))
+            assertThat(sample(metrics, "pgregent_cycle_duration_seconds_count")).isPositive();
+            assertThat(sample(metrics, "pgregent_dcs_request_duration_seconds_count"))
                     .isPositive();
 
             harness.killAgentAndPostgres(old);

@@ -29,7 +29,7 @@ final class ClusterEvents {
                 "leader",
                 pass.cluster().leader().map(leader -> leader.name().value()).orElse(null));
         cluster.put("pause", status.paused());
-        cluster.put("store_answers", pass.cluster().reachable());
+        cluster.put("dcs_reachable", pass.cluster().reachable());
         cluster.put("members", members);
 
         Map<String, String> events = new LinkedHashMap<>();

@@ -41,7 +41,7 @@ final class ExplainJson {
             json.put(
                     "lease_remaining_seconds",
                     last.node().lease().writeRight().leftAt(nowNanos).toMillis() / MILLIS);
-            last.cluster().error().ifPresent(trouble -> json.put("store_trouble", trouble));
+            last.cluster().error().ifPresent(trouble -> json.put("dcs_error", trouble));
             last.node().postgres().error().ifPresent(trouble -> json.put("postgres_trouble", trouble));
             last.node().lease().error().ifPresent(trouble -> json.put("lease_trouble", trouble));
             last.node()
@@ -72,7 +72,7 @@ final class ExplainJson {
                                 .noneMatch(sender -> sender.name().equalsIgnoreCase(name)))
                         .toList());
         json.put("clients_refused", state.clientsHeld());
-        json.put("fresh_copy", state.newClone());
+        json.put("new_clone", state.newClone());
         return json;
     }
 
@@ -89,7 +89,7 @@ final class ExplainJson {
     private static Map<String, Object> inputs(Cycle pass) {
         PostgresView postgres = pass.node().postgres();
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put("store_answers", pass.cluster().reachable());
+        json.put("dcs_reachable", pass.cluster().reachable());
         json.put(
                 "leader",
                 pass.cluster().leader().map(leader -> leader.name().value()).orElse(null));

@@ -61,11 +61,11 @@ public final class RegentMetrics {
     }
 
     private static void loop(MetricsText text, Meter passes) {
-        text.metric("pgregent_pass_duration_seconds", "summary", "Duration of HA cycles.")
-                .sample("pgregent_pass_duration_seconds_sum", MetricsText.seconds(passes.total()))
-                .sample("pgregent_pass_duration_seconds_count", Long.toString(passes.count()));
+        text.metric("pgregent_cycle_duration_seconds", "summary", "Duration of HA cycles.")
+                .sample("pgregent_cycle_duration_seconds_sum", MetricsText.seconds(passes.total()))
+                .sample("pgregent_cycle_duration_seconds_count", Long.toString(passes.count()));
         text.gauge(
-                "pgregent_last_pass_duration_seconds",
+                "pgregent_last_cycle_duration_seconds",
                 "Duration of the last HA cycle.",
                 MetricsText.seconds(passes.last()));
     }
@@ -75,16 +75,15 @@ public final class RegentMetrics {
         requests.put("read", meters.reads());
         requests.put("write", meters.writes());
         requests.put("lease", meters.leases());
-        String durations = "pgregent_store_request_duration_seconds";
+        String durations = "pgregent_dcs_request_duration_seconds";
         text.metric(durations, "summary", "Duration of DCS requests, including errors and timeouts.");
         requests.forEach((request, meter) -> text.sample(
                         durations + "_sum", "request", request, MetricsText.seconds(meter.total()))
                 .sample(durations + "_count", "request", request, Long.toString(meter.count())));
         Map<String, Duration> last = new LinkedHashMap<>();
         requests.forEach((request, meter) -> last.put(request, meter.last()));
-        text.gauges(
-                "pgregent_store_last_request_duration_seconds", "Duration of the last DCS request.", "request", last);
-        String failures = "pgregent_store_request_failures_total";
+        text.gauges("pgregent_dcs_last_request_duration_seconds", "Duration of the last DCS request.", "request", last);
+        String failures = "pgregent_dcs_request_failures_total";
         text.metric(failures, "counter", "Number of DCS requests that failed or timed out.");
         requests.forEach(
                 (request, meter) -> text.sample(failures, "request", request, Long.toString(meter.failures())));
