@@ -38,7 +38,7 @@ BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT")
 WAITS = ("org.pgregent.dcs.testkit.WaitRanOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0
 RUNS_MAX = 3
-CLASS_MINUTES_MAX = 20
+CLASS_MINUTES_MAX = 35  # Only against hangs: longer than any @Timeout, which reports where a test waits.
 GATE_MINUTES = 20
 SUITES = ["gate", "long", "bad-days", "versions", "containers", "kubernetes"]
 

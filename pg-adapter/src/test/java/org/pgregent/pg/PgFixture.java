@@ -32,7 +32,6 @@ import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.Directories;
 import org.pgregent.pg.config.PgConfig.HostPort;
 import org.pgregent.pg.config.PgConfig.Network;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.ServerProcesses;
@@ -203,17 +202,8 @@ public final class PgFixture implements AutoCloseable {
         return observe(postgres);
     }
 
-    /**
-     * Observes the server, and retries until it responds: the adapter's probe times out after two seconds, and a busy
-     * machine may need longer.
-     */
     static PostgresView observe(PgPostgres postgres) {
-        Deadline end = Deadline.in(LONG);
-        PostgresView view = postgres.observe(LONG);
-        while (view.error().orElse("").contains("PostgreSQL does not answer") && !end.hasPassed()) {
-            view = postgres.observe(LONG);
-        }
-        return view;
+        return postgres.observe(LONG);
     }
 
     public Upstream upstream() {

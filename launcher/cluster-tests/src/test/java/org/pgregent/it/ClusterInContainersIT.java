@@ -82,7 +82,7 @@ class ClusterInContainersIT {
         Docker.awaitReady();
         network = Network.newNetwork();
         Path jar = Path.of(System.getProperty("pgregent.jar", "../target/pgregent.jar"));
-        Path starter = Docker.script().resolveSibling("regent");
+        Path starter = Docker.script().getParent().resolveSibling("regent");
         for (int number = 1; number <= 3; number++) {
             String name = "n" + number;
             String config = CONFIG.replace("NAME", name).replace("NUMBER", String.valueOf(number));
