@@ -5,7 +5,7 @@ First Maven runs everything that needs no server: unit tests, the simulator and 
 (classes *IT) run, each class in its own process, several at a time.
 
 A machine may be frozen for seconds, for example a virtual machine that is moved, or one whose disk stalls. If a class
-failed only by a timeout (WaitRanOut, or JUnit's own time limit) and the machine was frozen while it ran, it is run again, at most
+failed only by a timeout (WaitTimedOut, or JUnit's own time limit) and the machine was frozen while it ran, it is run again, at most
 twice, and listed at the end. Every other failure counts at once, such as two primaries or a lost row.
 """
 import argparse
@@ -35,7 +35,7 @@ AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 # These classes build the whole project from scratch.
 BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT")
 
-WAITS = ("org.pgregent.dcs.testkit.WaitRanOut", "java.util.concurrent.TimeoutException")
+WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0
 RUNS_MAX = 3
 CLASS_MINUTES_MAX = 35  # Only against hangs: longer than any @Timeout, which reports where a test waits.

@@ -193,7 +193,7 @@ class ArchitectureTest {
     }
 
     private static DescribedPredicate<JavaAccess<?>> accessesClockRandomnessOrThreads() {
-        return describe("the clock, chance, a thread or the process stand behind", access -> {
+        return describe("the target uses the clock, randomness, threads or process state", access -> {
             AccessTarget target = access.getTarget();
             String owner = target.getOwner().getName();
             String name = target.getName();
@@ -210,7 +210,7 @@ class ArchitectureTest {
     private static DescribedPredicate<JavaAccess<?>> accessesTheDcs() {
         Set<String> calls = Set.of("readAll", "put", "delete", "grant", "renew", "revoke");
         return describe(
-                "the store is read or written",
+                "the DCS is read or written",
                 access -> access.getTargetOwner().getName().equals("org.pgregent.dcs.spi.Dcs")
                         && calls.contains(access.getTarget().getName()));
     }

@@ -95,10 +95,10 @@ public final class PgRegent implements AutoCloseable {
         return new Builder(watcher -> EmbeddedNode.of(configuration, watcher));
     }
 
-    private PgRegent(Builder.NodeFactory maker, RoleListener listener) throws PgRegentException {
+    private PgRegent(Builder.NodeFactory nodeFactory, RoleListener listener) throws PgRegentException {
         this.listener = listener;
         try {
-            this.node = maker.create(this::updateFromCycle);
+            this.node = nodeFactory.create(this::updateFromCycle);
         } catch (ConfigException e) {
             throw new PgRegentException(e.problems());
         }
@@ -119,15 +119,15 @@ public final class PgRegent implements AutoCloseable {
     }
 
     private void run() {
-        CompletableFuture<Integer> end = new CompletableFuture<>();
+        CompletableFuture<Integer> result = new CompletableFuture<>();
         try {
-            end.complete(node.run(startupDone::countDown));
+            result.complete(node.run(startupDone::countDown));
         } catch (ConfigException | RuntimeException | Error e) {
-            end.completeExceptionally(e);
+            result.completeExceptionally(e);
         }
         setRole(Role.NONE);
         awaitListener();
-        end.whenComplete((code, failure) -> {
+        result.whenComplete((code, failure) -> {
             if (failure == null) {
                 exitCode.complete(code);
             } else {
@@ -151,21 +151,21 @@ public final class PgRegent implements AutoCloseable {
         }
     }
 
-    private void updateFromCycle(Cycle pass) {
-        leader = pass.cluster().leader().map(key -> key.name().value());
-        boolean leads = pass.cluster()
+    private void updateFromCycle(Cycle cycle) {
+        leader = cycle.cluster().leader().map(key -> key.name().value());
+        boolean holdsLeaderKey = cycle.cluster()
                 .leader()
-                .filter(key -> key.name().equals(pass.node().name()))
+                .filter(key -> key.name().equals(cycle.node().name()))
                 .filter(key -> key.leaseId().isEmpty()
-                        || key.leaseId().equals(pass.node().lease().id()))
+                        || key.leaseId().equals(cycle.node().lease().id()))
                 .isPresent();
-        if (pass.node().postgres().isReplica()) {
+        if (cycle.node().postgres().isReplica()) {
             setRole(Role.REPLICA);
         } else {
-            boolean writes = (leads || pass.failsafeRight().exists())
-                    && pass.node().postgres().isPrimary()
-                    && !pass.decision().memory().fencing().mustStop();
-            setRole(writes ? Role.PRIMARY : Role.NONE);
+            boolean acceptsWrites = (holdsLeaderKey || cycle.failsafeRight().exists())
+                    && cycle.node().postgres().isPrimary()
+                    && !cycle.decision().memory().fencing().mustStop();
+            setRole(acceptsWrites ? Role.PRIMARY : Role.NONE);
         }
     }
 

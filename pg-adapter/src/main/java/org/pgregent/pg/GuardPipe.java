@@ -27,7 +27,7 @@ final class GuardPipe implements AutoCloseable {
     private static final String CLOSED = "closed";
 
     /** A reply from the guard process. {@code watchdog} is the hardware watchdog's state, if the guard reports one. */
-    record Answer(boolean agreed, Optional<Long> deadlineMillis, Optional<String> watchdog) {}
+    record Answer(boolean accepted, Optional<Long> deadlineMillis, Optional<String> watchdog) {}
 
     private final RandomAccessFile commands;
     private final RandomAccessFile answers;

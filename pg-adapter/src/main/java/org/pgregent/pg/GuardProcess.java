@@ -124,12 +124,12 @@ public final class GuardProcess implements Guard, AutoCloseable {
                         former.get().pid());
                 replace(former.get(), deadline);
             }
-            boolean there = start(deadline);
-            if (there && last.isPresent()) {
+            boolean started = start(deadline);
+            if (started && last.isPresent()) {
                 // Give the new guard its predecessor's kill deadline now, in case the agent hangs before sending one.
                 arm(last.get(), margin, deadline.left());
             }
-            return there;
+            return started;
         } catch (IOException e) {
             LOG.warn("Cannot start or reach the guard process: {}", DataDirectory.reason(e));
             disconnect();
@@ -156,7 +156,7 @@ public final class GuardProcess implements Guard, AutoCloseable {
         String device = watchdog.beforeArming();
         Optional<GuardPipe.Answer> answer = sendIfOperational(
                         "deadline", " " + deadlineMillis + " " + marginMillis + device, deadline)
-                .filter(GuardPipe.Answer::agreed);
+                .filter(GuardPipe.Answer::accepted);
         if (answer.isEmpty()) {
             return false;
         }
@@ -180,10 +180,10 @@ public final class GuardProcess implements Guard, AutoCloseable {
 
     @Override
     public synchronized boolean disarm(Duration timeout) {
-        // Clear the agent's copy of the guard's kill deadline, even if the guard does not confirm the disarm command.
+        // Forget the kill deadline even if the guard does not confirm, so that a new guard does not inherit it.
         deadlineNanos = Optional.empty();
         boolean disarmed = sendIfOperational("disarm", "", Deadline.in(timeout))
-                .filter(GuardPipe.Answer::agreed)
+                .filter(GuardPipe.Answer::accepted)
                 .isPresent();
         if (disarmed) {
             watchdog.closed();
@@ -224,9 +224,9 @@ public final class GuardProcess implements Guard, AutoCloseable {
 
     private Optional<GuardPipe.Answer> request(String verb, String arguments, Deadline deadline)
             throws IOException, InterruptedException {
-        ProcFs.Stat asked = guard;
-        Optional<GuardPipe.Answer> answer = pipe.request(verb, arguments, deadline, () -> ProcFs.isAlive(asked));
-        answer.ifPresent(said -> deadlineNanos = said.deadlineMillis().map(millis -> millis * NANOS_PER_MILLI));
+        ProcFs.Stat target = guard;
+        Optional<GuardPipe.Answer> answer = pipe.request(verb, arguments, deadline, () -> ProcFs.isAlive(target));
+        answer.ifPresent(reply -> deadlineNanos = reply.deadlineMillis().map(millis -> millis * NANOS_PER_MILLI));
         return answer;
     }
 
@@ -309,15 +309,15 @@ public final class GuardProcess implements Guard, AutoCloseable {
             }
             deadline.pause(POLL);
         }
-        boolean answers = connect(
+        boolean connected = connect(
                 findRunningGuard()
                         .orElseThrow(
                                 () -> new IOException("the guard process exited right after its start; see " + log)),
                 deadline);
-        if (answers) {
+        if (connected) {
             LOG.info("Started guard process {}", process.pid());
         }
-        return answers;
+        return connected;
     }
 
     private boolean isReady(long pid) throws IOException {

@@ -80,7 +80,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
-    private final ClusterIdentityFile noted;
+    private final ClusterIdentityFile identityFile;
     private final WalSenders senders;
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
@@ -129,7 +129,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 programs, config.dataDir(), config.directories().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
-        this.noted = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
+        this.identityFile = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
         SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
                 config,
@@ -187,8 +187,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
      */
     public void reconfigure(PgConfig changed) {
         programs.setBinDir(changed.directories().binDir());
-        boolean otherWay = connections.reconfigure(changed);
-        if (files.reconfigure(changed) || otherWay) {
+        boolean connectionChanged = connections.reconfigure(changed);
+        if (files.reconfigure(changed) || connectionChanged) {
             probe.settingsChanged();
         }
         server.markReconfigured();
@@ -242,17 +242,17 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public Optional<String> recordedCluster() {
-        return noted.get();
+        return identityFile.get();
     }
 
     @Override
     public boolean isCopied() {
-        return noted.isCopied() || ClusterIdentityFile.isBaseBackup(config.dataDir());
+        return identityFile.isCopied() || ClusterIdentityFile.isBaseBackup(config.dataDir());
     }
 
     @Override
     public void recordCluster(String cluster) throws PostgresException {
-        noted.write(cluster);
+        identityFile.write(cluster);
     }
 
     @Override
@@ -304,9 +304,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
-    public void promote(Timeline next, Duration standstill) throws PostgresException, InterruptedException {
-        promotion.run(
-                next, standstill, () -> observe(standstill.dividedBy(3)).wal().replayed());
+    public void promote(Timeline next, Duration stallTimeout) throws PostgresException, InterruptedException {
+        promotion.run(next, stallTimeout, () -> observe(stallTimeout.dividedBy(3))
+                .wal()
+                .replayed());
         archiver.start();
     }
 
@@ -322,7 +323,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         Deadline deadline = Deadline.in(timeout);
         files.beforeConnecting(settings);
         if (dataDirectory.state() == DataDir.INTERRUPTED) {
-            // What looks like an interrupted clone may be a restored backup and the only copy of the data. Overwrite it
+            // The directory is marked as an interrupted clone, but may hold the only copy of the data. Overwrite it
             // only if the clone source has the same system identifier.
             timelineCheck.requireSameCluster(
                     source.orElseThrow(() -> new PostgresException(dataDirectory.interruptedCloneMessage())),
@@ -342,7 +343,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void requireReachable(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException {
         files.beforeConnecting(settings);
-        timelineCheck.requireSameCluster(other, noted.systemId(), Deadline.in(timeout));
+        timelineCheck.requireSameCluster(other, identityFile.systemId(), Deadline.in(timeout));
     }
 
     @Override

@@ -38,7 +38,7 @@ final class PgPromotion {
 
     private static final Duration USUAL_DURATION = Duration.ofSeconds(2);
 
-    /** If replay waits on a recovery conflict, terminates all transactions: PostgreSQL does not say which causes it. */
+    /** Terminates all open transactions if a recovery conflict blocks replay, because the culprit is unknown. */
     private static final String END_CONFLICTS = """
             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_get_activity(NULL)
              WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()
@@ -78,12 +78,12 @@ final class PgPromotion {
      * Promotes the server to timeline {@code next} or higher, and waits until it has replayed all available WAL, which
      * may take hours. Fails if replay makes no progress for {@code standstill}.
      */
-    void run(Timeline next, Duration standstill, Supplier<Optional<Lsn>> replayed)
+    void run(Timeline next, Duration stallTimeout, Supplier<Optional<Lsn>> replayed)
             throws PostgresException, InterruptedException {
         ProcFs.Stat postmaster = process.postmaster()
                 .orElseThrow(() -> new PostgresException("cannot promote: PostgreSQL is not running"));
-        Deadline end = Deadline.in(standstill);
-        Control control = controlData.read(end);
+        Deadline deadline = Deadline.in(stallTimeout);
+        Control control = controlData.read(deadline);
         if (isPromoted(control)) {
             return;
         }
@@ -92,22 +92,24 @@ final class PgPromotion {
                 new TreeSet<>(LongStream.range(control.timeline().number() + 1, next.number())
                         .boxed()
                         .toList()),
-                end);
+                deadline);
         // Choose the polling interval so that replay progress is checked at least twice before the timeout expires.
-        Duration interval = standstill.dividedBy(3).compareTo(REPORT) < 0 ? standstill.dividedBy(3) : REPORT;
-        String place = "";
+        Duration interval = stallTimeout.dividedBy(3).compareTo(REPORT) < 0 ? stallTimeout.dividedBy(3) : REPORT;
+        String progress = "";
         while (!awaitPromotion(
-                postmaster, Deadline.in(interval).atMost(place.isEmpty() ? USUAL_DURATION : interval), standstill)) {
+                postmaster,
+                Deadline.in(interval).atMost(progress.isEmpty() ? USUAL_DURATION : interval),
+                stallTimeout)) {
             terminateConflictingSessions(Deadline.in(interval));
-            String now = describeProgress(replayed.get(), controlData.read(Deadline.in(standstill)));
-            if (!now.equals(place)) {
-                end = Deadline.in(standstill);
-            } else if (end.hasPassed()) {
-                throw new PostgresException("promotion timed out: WAL replay has been stuck at " + place + " for "
-                        + standstill.toSeconds() + " s (primary_start_timeout)");
+            String now = describeProgress(replayed.get(), controlData.read(Deadline.in(stallTimeout)));
+            if (!now.equals(progress)) {
+                deadline = Deadline.in(stallTimeout);
+            } else if (deadline.hasPassed()) {
+                throw new PostgresException("promotion timed out: WAL replay has been stuck at " + progress + " for "
+                        + stallTimeout.toSeconds() + " s (primary_start_timeout)");
             }
-            place = now;
-            LOG.info("Promotion is still in progress; WAL is replayed up to {}", place);
+            progress = now;
+            LOG.info("Promotion is still in progress; WAL is replayed up to {}", progress);
         }
         LOG.info("PostgreSQL has been promoted");
     }

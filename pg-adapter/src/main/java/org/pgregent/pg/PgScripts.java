@@ -73,15 +73,15 @@ public final class PgScripts implements Scripts, AutoCloseable {
     }
 
     @Override
-    public void beforeStop(PostgresSettings settings, BooleanSupplier hurry) throws InterruptedException {
+    public void beforeStop(PostgresSettings settings, BooleanSupplier urgent) throws InterruptedException {
         Optional<String> command = settings.command("before_stop");
-        if (command.isEmpty() || hurry.getAsBoolean()) {
+        if (command.isEmpty() || urgent.getAsBoolean()) {
             return;
         }
-        Deadline most = Deadline.in(BEFORE_STOP_TIMEOUT);
+        Deadline deadline = Deadline.in(BEFORE_STOP_TIMEOUT);
         try {
             OptionalInt code = UserCommand.start(command.get(), List.of(), Map.of())
-                    .await(() -> hurry.getAsBoolean() || most.hasPassed());
+                    .await(() -> urgent.getAsBoolean() || deadline.hasPassed());
             LOG.info(
                     "The before_stop script {}",
                     code.isPresent()
@@ -118,7 +118,7 @@ public final class PgScripts implements Scripts, AutoCloseable {
         private final CountDownLatch started = new CountDownLatch(1);
         private Optional<CallbackRun> before;
         private Optional<UserCommand> running = Optional.empty();
-        private boolean over;
+        private boolean finished;
 
         CallbackRun(String command, List<String> arguments, Optional<CallbackRun> before) {
             super("callback " + arguments.get(0));
@@ -130,13 +130,13 @@ public final class PgScripts implements Scripts, AutoCloseable {
 
         @Override
         public void run() {
-            before.ifPresent(CallbackRun::end);
+            before.ifPresent(CallbackRun::cancel);
             before = Optional.empty();
             try {
-                Optional<UserCommand> mine = begin();
+                Optional<UserCommand> script = begin();
                 started.countDown();
-                if (mine.isPresent()) {
-                    ended(mine.get().await());
+                if (script.isPresent()) {
+                    handleExit(script.get().await());
                 }
             } catch (PostgresException e) {
                 LOG.warn("Cannot run callback {}: {}", arguments.get(0), e.getMessage());
@@ -149,27 +149,27 @@ public final class PgScripts implements Scripts, AutoCloseable {
 
         /** Starts the callback script. Returns empty if a later callback has already superseded it. */
         private synchronized Optional<UserCommand> begin() throws PostgresException {
-            if (!over) {
+            if (!finished) {
                 running = Optional.of(UserCommand.start(command, arguments, Map.of()));
             }
             return running;
         }
 
-        private synchronized void ended(int code) {
-            if (over) {
+        private synchronized void handleExit(int code) {
+            if (finished) {
                 LOG.info(
                         "Callback {} was killed, because it was still running when the next callback was due",
                         arguments);
             } else if (code != 0) {
                 LOG.warn("Callback {} exited with code {}", arguments, code);
             }
-            over = true;
+            finished = true;
             running = Optional.empty();
         }
 
-        private synchronized void end() {
-            if (!over) {
-                over = true;
+        private synchronized void cancel() {
+            if (!finished) {
+                finished = true;
                 running.ifPresent(UserCommand::kill);
             }
         }

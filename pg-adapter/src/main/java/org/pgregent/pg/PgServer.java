@@ -111,7 +111,7 @@ final class PgServer {
             return;
         }
         // A standby's start timeout begins only at the postmaster's launch, as the steps before it may take long.
-        Duration patience = deadline.left();
+        Duration startTimeout = deadline.left();
         Deadline ready = role.standby() ? Deadline.in(PREPARATION_TIMEOUT) : deadline;
         // Restore missing configuration files from their backups, after a mistaken deletion or an interrupted clone.
         files.backups().restoreMissing();
@@ -141,7 +141,7 @@ final class PgServer {
                 // HA cycle writes the new configuration even if the wait below fails.
                 reconfigured = true;
             }
-            readiness.await(role, role.standby() ? Deadline.in(patience) : deadline);
+            readiness.await(role, role.standby() ? Deadline.in(startTimeout) : deadline);
         });
         files.backups().backUp();
         if (former.isPresent()) {
@@ -193,7 +193,7 @@ final class PgServer {
         Map<String, String> former = files.values();
         // After the agent has reloaded its own configuration, reload PostgreSQL even if no generated file changes,
         // because the user may have edited files that only PostgreSQL reads.
-        boolean asked = reconfigured;
+        boolean reloadRequested = reconfigured;
         boolean changed = writeFiles(settings, files.role(), deadline);
         // Always reload the first time: a previous agent may have written the files without reloading PostgreSQL.
         boolean first = applied.isEmpty();
@@ -201,7 +201,7 @@ final class PgServer {
         if (settings.replacesNames()) {
             changes.logChanges(former, deadline);
             reloadStandbyNames(settings, deadline);
-        } else if (changed || first || asked) {
+        } else if (changed || first || reloadRequested) {
             changes.logChanges(former, deadline);
             if (changes.isHbaValid(deadline)) {
                 files.backups().backUpAuthFiles();
@@ -210,7 +210,7 @@ final class PgServer {
         } else {
             LOG.info("No PostgreSQL configuration items changed, nothing to reload.");
         }
-        if ((changed || asked) && !first) {
+        if ((changed || reloadRequested) && !first) {
             runReloadCallback(settings);
         }
         if (files.usesLastValid() && !settings.replacesNames()) {
@@ -265,11 +265,11 @@ final class PgServer {
 
     private void reloadAndWait(boolean holdClients, Deadline deadline) throws PostgresException, InterruptedException {
 
-        Deadline soon = deadline.atMost(RELOAD);
+        Deadline reloadDeadline = deadline.atMost(RELOAD);
         gate.around(holdClients, () -> {
             String before;
             try {
-                before = changes.lastReloadTime(soon);
+                before = changes.lastReloadTime(reloadDeadline);
             } catch (PostgresException e) {
                 // The query failed, but send SIGHUP anyway: sessions that wait for a synchronous standby may occupy all
                 // connection slots until the new synchronous_standby_names is loaded.
@@ -281,11 +281,11 @@ final class PgServer {
             }
             signalReload(deadline);
             while (changes.lastReloadTime(deadline).equals(before)) {
-                if (soon.hasPassed()) {
+                if (reloadDeadline.hasPassed()) {
                     throw new PostgresException(
                             "PostgreSQL did not reload its configuration: correct the errors shown in the pg_file_settings view");
                 }
-                soon.pause(POLL);
+                reloadDeadline.pause(POLL);
             }
         });
     }

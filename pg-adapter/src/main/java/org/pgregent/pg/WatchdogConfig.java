@@ -63,7 +63,7 @@ public record WatchdogConfig(Mode mode, Path device, long safetyMargin, boolean 
             String name = String.valueOf(device.toRealPath().getFileName());
             Path flag = Path.of("/sys/class/watchdog", name.equals("watchdog") ? "watchdog0" : name, "nowayout");
             return Files.readString(flag).strip().equals("1");
-        } catch (IOException notEveryKernelTells) {
+        } catch (IOException noSysfsAttribute) {
             return false;
         }
     }

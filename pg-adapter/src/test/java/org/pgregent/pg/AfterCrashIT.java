@@ -202,7 +202,7 @@ class AfterCrashIT {
             signal("STOP", Long.parseLong(LocalSql.text(statement, "SELECT pg_backend_pid()")));
             a.postgres.close();
             signal("KILL", a.postmasterPid());
-            await("only the backend lives", () -> a.serverProcesses().size() == 1);
+            await("only the backend is running", () -> a.serverProcesses().size() == 1);
 
             try (PgPostgres nextAgent = new PgPostgres(a.config)) {
                 nextAgent.cleanUpAfterPreviousAgent();

@@ -43,7 +43,7 @@ class ConfigDirectoryTest {
         Programs programs = new Programs(Optional.of(Path.of("/bin")), Map.of("postgres", "true"));
         Path conf = configDir.resolve("postgresql.conf");
         Users users = new Users(config, programs, null, null, conf);
-        assertThat(users.command()).noneMatch(word -> word.startsWith("--config-file"));
+        assertThat(users.command()).noneMatch(argument -> argument.startsWith("--config-file"));
         Files.createDirectories(configDir);
         Files.writeString(conf, "");
         assertThat(users.command()).contains("--config-file=" + conf);

@@ -50,12 +50,12 @@ class ConfigurationIT {
     private Path configDir;
 
     @BeforeAll
-    void startServer(@TempDir Path folder) throws Exception {
+    void startServer(@TempDir Path tempDir) throws Exception {
         // Configure a socket directory that does not exist yet, as after a reboot; the agent must create it.
         PgConfig usual = PgFixture.withSocket(
-                PgFixture.config(folder.resolve("n"), "n", FreePorts.take(), PgFixture.USERS),
-                folder.resolve("run/sockets"));
-        configDir = folder.resolve("etc");
+                PgFixture.config(tempDir.resolve("n"), "n", FreePorts.take(), PgFixture.USERS),
+                tempDir.resolve("run/sockets"));
+        configDir = tempDir.resolve("etc");
         node = new PgFixture(PgFixture.withConfigDir(usual, configDir, "server"));
         log.start();
         ((Logger) LoggerFactory.getLogger("org.pgregent.pg")).addAppender(log);
@@ -123,8 +123,11 @@ class ConfigurationIT {
         assertThatThrownBy(() -> restartWith(settings)).hasMessageContaining("exited during startup");
         node.postgres.startPrimary(settings, LONG);
         assertThat(node.query("SHOW max_connections")).isEqualTo("100");
-        await("what needs no restart holds", () -> node.query("SHOW work_mem").equals("3MB"));
-        await("the rest waits", () -> node.view().pendingRestart().size() == 2);
+        await("the reloadable parameter is applied", () -> node.query("SHOW work_mem")
+                .equals("3MB"));
+        await(
+                "the other parameters are pending a restart",
+                () -> node.view().pendingRestart().size() == 2);
         assertThat(node.view().pendingRestart())
                 .containsEntry("shared_preload_libraries", new PendingRestart("", "no_such_library"))
                 .containsEntry("max_connections", new PendingRestart("100", "120"));
@@ -175,9 +178,9 @@ class ConfigurationIT {
                 .anyMatch(line -> line.startsWith("Removing unexpected parameter=deadlock_timeout value=2MB"))
                 .anyMatch(line -> line.startsWith("postgresql.custom_conf names not-there.conf, which cannot be read"));
 
-        int told = lines().size();
+        int logged = lines().size();
         node.postgres.applyConfiguration(settings, LONG);
-        assertThat(lines().subList(told, lines().size()))
+        assertThat(lines().subList(logged, lines().size()))
                 .contains("No PostgreSQL configuration items changed, nothing to reload.")
                 .noneMatch(line -> line.contains("parameter"));
         restartWith(settings);
@@ -191,7 +194,9 @@ class ConfigurationIT {
         PostgresSettings settings = settings(Map.of("max_connections", "150", "wal_buffers", "2048kB"), Map.of());
         node.postgres.applyConfiguration(settings, LONG);
         String before = node.query("SHOW wal_buffers");
-        await("noticed", () -> node.view().pendingRestart().size() == 2);
+        await(
+                "both parameters are pending a restart",
+                () -> node.view().pendingRestart().size() == 2);
         assertThat(node.view().pendingRestart())
                 .isEqualTo(Map.of(
                         "max_connections", new PendingRestart("100", "150"),
@@ -202,7 +207,7 @@ class ConfigurationIT {
 
         node.sql("ALTER SYSTEM SET max_logical_replication_workers = 5");
         node.sql("SELECT pg_reload_conf()");
-        await("changed by somebody else", () -> new PendingRestart("4", "5")
+        await("the ALTER SYSTEM change is pending a restart", () -> new PendingRestart("4", "5")
                 .equals(node.view().pendingRestart().get("max_logical_replication_workers")));
         assertThat(lines())
                 .contains("Changed max_logical_replication_workers from '4' to '5' (restart might be required)");
@@ -246,7 +251,9 @@ class ConfigurationIT {
         node.postgres.promote(new Timeline(1), LONG);
         PostgresView promoted = node.view();
         assertThat(promoted.isPrimary()).isTrue();
-        assertThat(promoted.configuration()).as("to be applied again").isEmpty();
+        assertThat(promoted.configuration())
+                .as("the configuration is outdated after the promotion")
+                .isEmpty();
         node.postgres.applyConfiguration(settings, LONG);
         await("reloaded", () -> node.query("SHOW work_mem").equals("2MB"));
         assertThat(node.view().configuration()).contains(settings.fingerprint());

@@ -43,8 +43,8 @@ class CustomBootstrapIT {
     Path tempDir;
 
     private Path script(String name, String body) throws Exception {
-        String told = "echo \"" + name + " $* PGPASSFILE=$PGPASSFILE PGOPTIONS=$PGOPTIONS\" >> '" + log() + "'\n";
-        Path file = Files.writeString(tempDir.resolve(name), HEAD + told + body + "\n");
+        String logCall = "echo \"" + name + " $* PGPASSFILE=$PGPASSFILE PGOPTIONS=$PGOPTIONS\" >> '" + log() + "'\n";
+        Path file = Files.writeString(tempDir.resolve(name), HEAD + logCall + body + "\n");
         return Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
     }
 
@@ -89,18 +89,18 @@ class CustomBootstrapIT {
             aFailedPostBootstrapLeavesTheClusterUnfinished(a);
             a.primary();
             assertThat(Files.readAllLines(log()))
-                    .as("the second try goes on with the data of the first")
+                    .as("the second attempt reuses the data directory of the first")
                     .filteredOn(line -> line.startsWith("make "))
                     .hasSize(1);
             assertThat(last("make"))
                     .startsWith("make now --scope=it's a scope --datadir=" + a.dataDir() + " --checksums=True ");
             assertThat(last("set"))
-                    .as("only by a socket in a folder that no other user may enter")
+                    .as("post_bootstrap connects through a socket in a private directory")
                     .matches("set dbname=postgres user=postgres host=/\\S+/pgregent\\d+ port="
                             + a.config.network().port() + " PGPASSFILE=" + tempDir
                             + "/node-a/pgpass PGOPTIONS=-c synchronous_commit=local -c statement_timeout=0");
             assertThat(a.query("SELECT rolcanlogin AND rolreplication FROM pg_roles WHERE rolname = 'replicator'"))
-                    .as("a role that was there is given what it lacks")
+                    .as("an existing role gets the missing attributes")
                     .isEqualTo("t");
             cloneWithCustomMethod(a);
             restore(a);
@@ -123,7 +123,7 @@ class CustomBootstrapIT {
         Path copy = script(
                 "copy",
                 "[ ! -e \"$dir\" ]\n" + program("pg_basebackup") + " -w -D \"$dir\" -d \"$from\" -X stream -c fast");
-        Map<String, Object> ways = Map.of(
+        Map<String, Object> methods = Map.of(
                 "create_replica_methods",
                 List.of("broken", "copy"),
                 "broken",
@@ -133,7 +133,7 @@ class CustomBootstrapIT {
         a.postgres.syncSlots(new SlotPlan(List.of("b"), List.of(), new TreeMap<>()), LONG);
         try (PgFixture b = new PgFixture(tempDir, "b")) {
             b.postgres.cloneFrom(
-                    new PostgresSettings(new TreeMap<>(), ways, List.of()), Optional.of(a.upstream()), LONG);
+                    new PostgresSettings(new TreeMap<>(), methods, List.of()), Optional.of(a.upstream()), LONG);
             b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
             await("streaming", () -> b.view().isStreaming());
             assertThat(last("copy"))
@@ -169,7 +169,7 @@ class CustomBootstrapIT {
             Files.createDirectories(c.dataDir().getParent());
             c.primary();
             assertThat(c.view().role()).contains(Role.PRIMARY);
-            assertThat(c.view().wal().timeline()).as("it ended its recovery").contains(new Timeline(2));
+            assertThat(c.view().wal().timeline()).as("recovery has finished").contains(new Timeline(2));
             assertThat(c.query("SELECT count(*) FROM t")).isEqualTo("1");
             assertThat(c.query("SHOW restore_command")).isEmpty();
         }
@@ -178,19 +178,19 @@ class CustomBootstrapIT {
     /** A server that was started for a bootstrap must exit when its agent dies. */
     private static void bootstrapServerExitsWithItsAgent(PgFixture a) throws Exception {
         a.postgres.stop(StopMode.FAST, LONG);
-        PgConfig.Directories folders = a.config.directories();
-        try (PgProcess process = new PgProcess(PgFixture.PROGRAMS, folders.dataDir(), folders.stateDir())) {
+        PgConfig.Directories directories = a.config.directories();
+        try (PgProcess process = new PgProcess(PgFixture.PROGRAMS, directories.dataDir(), directories.stateDir())) {
             Thread agent = new Thread(() -> {
                 try {
-                    process.startBound(List.of("-D", folders.dataDir().toString()), Deadline.in(LONG));
-                    await("it is open", () -> process.announcedState().equals("ready"));
+                    process.startBound(List.of("-D", directories.dataDir().toString()), Deadline.in(LONG));
+                    await("the server is ready", () -> process.announcedState().equals("ready"));
                 } catch (Exception e) {
                     throw new IllegalStateException(e);
                 }
             });
             agent.start();
             agent.join();
-            await("nothing of it lives", () -> a.serverProcesses().isEmpty());
+            await("all server processes have exited", () -> a.serverProcesses().isEmpty());
             assertThat(process.postmaster()).isEmpty();
         }
     }

@@ -48,8 +48,7 @@ class GuardIT {
     private static final Duration RENEWAL = Duration.ofSeconds(10);
 
     /**
-     * A short time between the guard's first signal to PostgreSQL and its deadline, for tests that only need the
-     * deadline to pass and do not check the timing.
+     * A short replacement for {@link #MARGIN}, for tests that only need the deadline to pass and do not check the timing.
      */
     private static final Duration BRIEF = Duration.ofSeconds(1);
 
@@ -99,18 +98,18 @@ class GuardIT {
      */
     private void assertKilledBy(long deadline) throws Exception {
         long millis = deadline / 1_000_000;
-        Pattern word = Pattern.compile("deadline " + millis + ":.*; all server processes gone at (\\d+)");
-        AtomicLong ended = new AtomicLong();
-        await("the guard's word that PostgreSQL is gone", () -> {
-            Matcher found = word.matcher(Files.readString(guardFile("guard.log")));
+        Pattern logLine = Pattern.compile("deadline " + millis + ":.*; all server processes gone at (\\d+)");
+        AtomicLong goneAtMillis = new AtomicLong();
+        await("the guard logs that PostgreSQL has exited", () -> {
+            Matcher found = logLine.matcher(Files.readString(guardFile("guard.log")));
             if (found.find()) {
-                ended.set(Long.parseLong(found.group(1)));
+                goneAtMillis.set(Long.parseLong(found.group(1)));
             }
-            return ended.get() != 0;
+            return goneAtMillis.get() != 0;
         });
         assertThat(node.serverProcesses()).isEmpty();
-        assertThat(ended.get())
-                .as("left alone until D - G, and nothing lives at D")
+        assertThat(goneAtMillis.get())
+                .as("PostgreSQL exits within the margin before the deadline")
                 .isBetween(millis - MARGIN.toMillis(), millis);
     }
 
@@ -139,7 +138,7 @@ class GuardIT {
         assertThat(node.guard.observe().deadlineNanos()).contains(deadline);
         long earlier = deadline - 1_000_000_000;
         assertThat(node.guard.arm(earlier, MARGIN, LONG))
-                .as("an earlier one, of a shorter lease")
+                .as("the guard accepts the earlier deadline of a shorter lease")
                 .isTrue();
         assertThat(node.guard.observe().deadlineNanos()).contains(earlier);
         assertKilledBy(earlier);
@@ -211,15 +210,15 @@ class GuardIT {
         assertThat(node.guard.observe()).isEqualTo(new GuardView(true, java.util.Optional.empty()));
         assertSurvivesDeadline(disarmed, postmaster);
 
-        long obeyed = in(MARGIN.plusSeconds(2));
-        arm(obeyed);
-        assertKilledBy(obeyed);
+        long enforced = in(MARGIN.plusSeconds(2));
+        arm(enforced);
+        assertKilledBy(enforced);
     }
 
     private void assertSurvivesDeadline(long deadline, long postmaster) throws Exception {
         long kill = deadline - MARGIN.toNanos();
         await(
-                "it would be dead",
+                "the kill time of the canceled deadline has passed",
                 () -> CLOCK.monotonicNanos() > kill + Duration.ofSeconds(2).toNanos());
         assertThat(node.query("SELECT 1")).isEqualTo("1");
         assertThat(node.postmasterPid()).isEqualTo(postmaster);
@@ -233,12 +232,12 @@ class GuardIT {
         letADeadlinePass();
         // Wait until the killed postmaster is reaped. Before that, a new server would take the zombie for the live
         // owner of postmaster.pid and refuse to start.
-        await("it is reaped", () -> ProcFs.stat(first.pid()).isEmpty());
+        await("the postmaster is reaped", () -> ProcFs.stat(first.pid()).isEmpty());
         for (int i = 0; i < 2; i++) {
             long started = CLOCK.monotonicNanos();
             Process manualServer = startManually();
             assertThat(manualServer.waitFor(LONG.toSeconds(), TimeUnit.SECONDS))
-                    .as("it ended")
+                    .as("the manually started server has exited")
                     .isTrue();
             // Accept two signs that the guard killed the server: the postmaster died of SIGKILL, or it logged that its
             // startup process did and then exited by itself.
@@ -246,7 +245,8 @@ class GuardIT {
             assertThat(manualServer.exitValue() == 128 + 9 || output.contains("terminated by signal 9"))
                     .as("exit code %d after a kill: %s", manualServer.exitValue(), output)
                     .isTrue();
-            await("nothing of it lives", () -> node.serverProcesses().isEmpty());
+            await("all server processes have exited", () -> node.serverProcesses()
+                    .isEmpty());
             LOG.info(
                     "MEASURED new postmaster dead {} ms after its start",
                     (CLOCK.monotonicNanos() - started) / 1_000_000);
@@ -284,7 +284,7 @@ class GuardIT {
         Files.move(node.dataDir(), elsewhere);
         try {
             await("PostgreSQL is gone", () -> !ProcFs.isAlive(postmaster));
-            await("the guard has said so", () -> Files.readString(guardFile("guard.log"))
+            await("the guard has logged the kill", () -> Files.readString(guardFile("guard.log"))
                     .contains("all server processes gone"));
         } finally {
             Files.move(elsewhere, node.dataDir());
@@ -305,7 +305,9 @@ class GuardIT {
             assertThat(next.ensure(LONG)).isTrue();
             assertThat(guardPid()).isNotEqualTo(pid);
             assertThat(next.observe().isArmed()).isFalse();
-            assertThat(ProcFs.stat(pid)).as("it still guards the other folder").isPresent();
+            assertThat(ProcFs.stat(pid))
+                    .as("the guard of the other data directory keeps running")
+                    .isPresent();
             next.quit(LONG);
         } finally {
             signal("KILL", pid);
@@ -340,12 +342,14 @@ class GuardIT {
         long deadline = in(Duration.ofMinutes(6));
         assertThat(node.guard.arm(deadline, MARGIN, LONG)).isTrue();
         assertThat(ProcFs.stat(first).orElseThrow().session())
-                .as("a session of its own")
+                .as("the guard is a session leader")
                 .isEqualTo(first);
 
         signal("STOP", first);
-        await("stopped", () -> ProcFs.stat(first).orElseThrow().isStopped());
-        assertThat(node.guard.observe()).as("a stopped guard guards nothing").isEqualTo(GuardView.ABSENT);
+        await("the guard is suspended", () -> ProcFs.stat(first).orElseThrow().isStopped());
+        assertThat(node.guard.observe())
+                .as("a suspended guard counts as absent")
+                .isEqualTo(GuardView.ABSENT);
         assertThat(node.guard.arm(in(Duration.ofMinutes(7)), MARGIN, Duration.ofMillis(300)))
                 .isFalse();
         // The timeout is generous, because ensure() waits half of it for the suspended guard process before it starts a
@@ -355,11 +359,13 @@ class GuardIT {
         assertThat(second).isNotEqualTo(first);
 
         signal("KILL", second);
-        await("dead", () -> ProcFs.stat(second).filter(ProcFs.Stat::isAlive).isEmpty());
+        await(
+                "the guard has exited",
+                () -> ProcFs.stat(second).filter(ProcFs.Stat::isAlive).isEmpty());
         assertThat(node.guard.observe()).isEqualTo(GuardView.ABSENT);
         assertThat(node.guard.ensure(LONG)).isTrue();
         assertThat(node.guard.observe().deadlineNanos())
-                .as("the next guard has the deadline of the former")
+                .as("the new guard inherits the deadline")
                 .contains(deadline);
     }
 
@@ -373,7 +379,7 @@ class GuardIT {
         assertThat(guardFile("answers")).doesNotExist();
         assertThat(guardFile("pid")).doesNotExist();
         assertThat(node.guard.observe()).isEqualTo(GuardView.ABSENT);
-        assertThat(node.guard.ensure(LONG)).as("and a new one may come").isTrue();
+        assertThat(node.guard.ensure(LONG)).as("a new guard can be started").isTrue();
     }
 
     @Test
@@ -418,7 +424,8 @@ class GuardIT {
         Connection session = DriverManager.getConnection(url, "checkpointer", "x");
         try {
             signal("TERM", node.postmasterPid());
-            await("the shutdown", () -> Files.readString(node.dataDir().resolve("postmaster.pid"))
+            await("the shutdown has begun", () -> Files.readString(
+                            node.dataDir().resolve("postmaster.pid"))
                     .contains("stopping"));
             letADeadlinePass();
             assertThat(Files.readString(guardFile("guard.log"))).doesNotContain("may finish");
@@ -428,8 +435,7 @@ class GuardIT {
     }
 
     /**
-     * The guard spares a server that is writing its shutdown checkpoint, which it recognizes because little more than
-     * the postmaster and the checkpointer is left. A server that is restarting after a backend crash can have the same
+     * The guard spares a server that is writing its shutdown checkpoint. Such a server has few processes besides the postmaster and the checkpointer. A server that is restarting after a backend crash can have the same
      * processes, but will accept writes again, so the guard must kill it.
      */
     @Test
@@ -479,7 +485,7 @@ class GuardIT {
         letADeadlinePass();
 
         await(
-                "the message",
+                "the kill is logged to syslog",
                 () -> Files.exists(systemLog)
                         && Files.readString(systemLog).contains("Terminated PostgreSQL in " + node.dataDir()));
         assertThat(guard.waitFor(2, TimeUnit.SECONDS))

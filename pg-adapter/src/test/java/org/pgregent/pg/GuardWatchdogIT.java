@@ -131,7 +131,9 @@ class GuardWatchdogIT {
         killGuard();
         guard.close();
         newAgent();
-        assertThat(device.written()).as("PostgreSQL may take writes").matches("\\[25]1+\\[25]1+");
+        assertThat(device.written())
+                .as("the timer keeps running while PostgreSQL may accept writes")
+                .matches("\\[25]1+\\[25]1+");
         guard.onCycle(ttl(30), false);
         guard.onCycle(ttl(30), false);
         assertThat(device.written()).endsWith("1V");
@@ -152,11 +154,11 @@ class GuardWatchdogIT {
                 .start();
         try {
             await(
-                    "it runs",
+                    "the fake server is running",
                     () -> ProcFs.stat(server.pid()).orElseThrow().name().equals("postgres"));
             arm();
             arm(1, 1);
-            await("it is killed", () -> !server.isAlive());
+            await("the fake server is killed", () -> !server.isAlive());
             assertThat(guard.ensure(LONG)).isTrue();
             assertThat(device.written()).doesNotContain("V");
         } finally {
@@ -170,7 +172,9 @@ class GuardWatchdogIT {
         use(mode, tempDir.resolve("missing"), 5, true);
         assertThat(guard.observe().watchdogFailed()).isEqualTo(mode == Mode.REQUIRED);
         use(mode, device.path(), 21, true);
-        assertThat(guard.observe().watchdogFailed()).as("below loop_wait").isEqualTo(mode == Mode.REQUIRED);
+        assertThat(guard.observe().watchdogFailed())
+                .as("the timeout is below loop_wait")
+                .isEqualTo(mode == Mode.REQUIRED);
         use(mode, device.path(), 5, false);
         assertThat(guard.observe().watchdogFailed()).isFalse();
         arm();
@@ -194,11 +198,11 @@ class GuardWatchdogIT {
                         config.dataDir().toString(),
                         "postgres")
                 .start();
-        await("the older guard", () -> Files.exists(guardDirectory().resolve("pid")));
+        await("the older guard has started", () -> Files.exists(guardDirectory().resolve("pid")));
         newAgent();
         assertThat(older.isAlive()).isTrue();
         arm();
-        await("it has ended", () -> !older.isAlive());
+        await("the older guard has exited", () -> !older.isAlive());
         assertThat(device.written()).matches("\\[25]1+");
     }
 }

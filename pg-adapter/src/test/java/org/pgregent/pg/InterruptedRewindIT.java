@@ -70,11 +70,11 @@ class InterruptedRewindIT {
                     .hasMessageContaining("is damaged")
                     .hasMessageContaining("regentctl reinit");
             assertThat(tempDir.resolve("killed_rewind.arguments"))
-                    .as("WAL that a former primary has no more comes from the archive")
+                    .as("pg_rewind fetches missing WAL from the archive")
                     .content()
                     .contains("--restore-target-wal");
             assertThat(interrupted.observe(LONG).standbySignal())
-                    .as("it is a primary's folder as before")
+                    .as("the failed rewind creates no standby.signal")
                     .isFalse();
             assertThatThrownBy(() -> interrupted.startReplica(PostgresSettings.NONE, Optional.empty(), LONG))
                     .isInstanceOf(PostgresException.class)

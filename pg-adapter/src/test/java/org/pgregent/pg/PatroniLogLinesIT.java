@@ -55,9 +55,9 @@ class PatroniLogLinesIT {
     }
 
     /** Replaces pg_basebackup with a script that fails on the first call and runs the real program afterwards. */
-    private static PgConfig withBaseBackupFailingOnce(PgConfig config, Path folder) throws Exception {
+    private static PgConfig withBaseBackupFailingOnce(PgConfig config, Path tempDir) throws Exception {
         Path real = PgFixture.PROGRAMS.find("pg_basebackup");
-        Path script = folder.resolve("unlucky");
+        Path script = tempDir.resolve("unlucky");
         Files.writeString(
                 script,
                 "#!/bin/sh\n[ \"$1\" = --version ] || [ -e $0.once ] || { touch $0.once; exit 1; }\nexec " + real
@@ -67,13 +67,13 @@ class PatroniLogLinesIT {
     }
 
     @Test
-    void startCloneAndRewindLogPatronisLines(@TempDir Path folder) throws Exception {
-        PgConfig unlucky = withBaseBackupFailingOnce(
-                PgFixture.config(folder.resolve("b"), "b", FreePorts.take(), PgFixture.USERS), folder);
-        try (PgFixture a = new PgFixture(folder, "a");
-                PgFixture b = new PgFixture(unlucky)) {
+    void startCloneAndRewindLogPatronisLines(@TempDir Path tempDir) throws Exception {
+        PgConfig failingOnce = withBaseBackupFailingOnce(
+                PgFixture.config(tempDir.resolve("b"), "b", FreePorts.take(), PgFixture.USERS), tempDir);
+        try (PgFixture a = new PgFixture(tempDir, "a");
+                PgFixture b = new PgFixture(failingOnce)) {
             a.primary();
-            await("answering", () -> a.view().isPrimary());
+            await("the primary responds", () -> a.view().isPrimary());
             assertThat(lines())
                     .contains(
                             "postmaster pid=" + a.postmasterPid(),

@@ -23,7 +23,7 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Authentication;
@@ -52,8 +52,8 @@ public final class PgFixture implements AutoCloseable {
     public final PgPostgres postgres;
     final GuardProcess guard;
 
-    public PgFixture(Path folder, String name) throws Exception {
-        this(config(folder.resolve(name), name, FreePorts.take(), USERS));
+    public PgFixture(Path directory, String name) throws Exception {
+        this(config(directory.resolve(name), name, FreePorts.take(), USERS));
     }
 
     public PgFixture(PgConfig config) throws Exception {
@@ -62,7 +62,7 @@ public final class PgFixture implements AutoCloseable {
         guard = new GuardProcess(config);
     }
 
-    public static PgConfig config(Path folder, String name, int port, Authentication users) {
+    public static PgConfig config(Path directory, String name, int port, Authentication users) {
         SortedMap<String, String> parameters = new TreeMap<>(Map.of(
                 "shared_buffers", "16MB",
                 "unix_socket_directories", "",
@@ -73,12 +73,12 @@ public final class PgFixture implements AutoCloseable {
                 new NodeName(name),
                 new Network(List.of("127.0.0.1"), port, new HostPort("127.0.0.1", port)),
                 new Directories(
-                        folder.resolve("data"),
-                        folder.resolve("data"),
-                        folder.resolve("state"),
+                        directory.resolve("data"),
+                        directory.resolve("data"),
+                        directory.resolve("state"),
                         Optional.of(TestedPostgres.binDir()),
                         Map.of(),
-                        folder.resolve("pgpass"),
+                        directory.resolve("pgpass"),
                         "postgresql"),
                 users,
                 "postgres",
@@ -106,25 +106,25 @@ public final class PgFixture implements AutoCloseable {
                 new Directories(f.dataDir(), configDir, f.stateDir(), f.binDir(), f.binNames(), f.pgpass(), confName));
     }
 
-    private static PgConfig with(PgConfig c, Directories folders) {
-        return with(c, folders, c.network(), c.parameters());
+    private static PgConfig with(PgConfig c, Directories directories) {
+        return with(c, directories, c.network(), c.parameters());
     }
 
     /** Returns a copy of the configuration in which the agent connects through a Unix socket in the given directory. */
-    static PgConfig withSocket(PgConfig c, Path folder) {
+    static PgConfig withSocket(PgConfig c, Path directory) {
         SortedMap<String, String> parameters = new TreeMap<>(c.parameters());
-        parameters.put("unix_socket_directories", folder.toString());
+        parameters.put("unix_socket_directories", directory.toString());
         Network n = c.network();
         return with(c, c.directories(), new Network(n.listen(), n.port(), n.connect(), true, true), parameters);
     }
 
     private static PgConfig with(
-            PgConfig c, Directories folders, Network network, SortedMap<String, String> parameters) {
+            PgConfig c, Directories directories, Network network, SortedMap<String, String> parameters) {
         return new PgConfig(
                 c.scope(),
                 c.name(),
                 network,
-                folders,
+                directories,
                 c.authentication(),
                 c.database(),
                 parameters,
@@ -272,7 +272,7 @@ public final class PgFixture implements AutoCloseable {
         long end = System.nanoTime() + LONG.toNanos();
         while (!condition.holds()) {
             if (System.nanoTime() - end > 0) {
-                throw new WaitRanOut("did not come true: " + what);
+                throw new WaitTimedOut("condition not met in time: " + what);
             }
             Thread.sleep(20);
         }

@@ -121,7 +121,9 @@ class PgPostgresIT {
         assertThat(view.pendingRestart()).isEmpty();
         assertThat(a.query("SHOW cluster_name")).isEqualTo("it's a scope");
         assertThat(a.query("SHOW wal_log_hints")).isEqualTo("on");
-        assertThat(a.query("SHOW wal_keep_size")).as("not for the local file").isEqualTo("128MB");
+        assertThat(a.query("SHOW wal_keep_size"))
+                .as("the local configuration cannot override wal_keep_size")
+                .isEqualTo("128MB");
 
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         cloneAndStart(a, b);
@@ -152,12 +154,12 @@ class PgPostgresIT {
         b.postgres.promote(new Timeline(1), LONG);
         try (PgPostgres next = new PgPostgres(b.config)) {
             assertThat(next.isPromotionRequested())
-                    .as("to the next process of the agent")
+                    .as("a restarted agent knows of the promotion request")
                     .isTrue();
         }
         PostgresView view = b.view();
         assertThat(b.postgres.isPromotionRequested())
-                .as("once it was seen done")
+                .as("the request is cleared once the server is seen as primary")
                 .isFalse();
         assertThat(view.role()).contains(Role.PRIMARY);
         assertThat(view.standbySignal()).isFalse();
@@ -238,10 +240,12 @@ class PgPostgresIT {
                     "pgdata=" + tempDir.resolve("elsewhere"),
                     Map.of("tablespace-mapping", space + "=" + copied));
             c.postgres.cloneFrom(with("basebackup", options), Optional.of(a.upstream()), LONG);
-            assertThat(copied.resolve("PG_1_2")).as("of the try that broke").doesNotExist();
+            assertThat(copied.resolve("PG_1_2"))
+                    .as("the tablespace files of the failed attempt")
+                    .doesNotExist();
             assertThat(c.dataDir().resolve("backup_label")).content().contains("LABEL: our own\n");
             assertThat(c.postgres.isCopied())
-                    .as("must not take over a leader key of its name")
+                    .as("a base backup counts as a copy, so it cannot claim a leader key with its name")
                     .isTrue();
             assertThat(a.postgres.isCopied()).isFalse();
 
@@ -284,7 +288,7 @@ class PgPostgresIT {
         b.postgres.promote(new Timeline(1), LONG);
         a.sql("INSERT INTO t VALUES (666)");
         signal("KILL", a.postmasterPid());
-        await("nothing lives", () -> a.serverProcesses().isEmpty());
+        await("all server processes have exited", () -> a.serverProcesses().isEmpty());
         assertThat(a.postgres.compareWith(PostgresSettings.NONE, b.upstream(), LONG))
                 .isEqualTo(Divergence.DIVERGED);
         b.createSlotFor(a);
@@ -320,7 +324,7 @@ class PgPostgresIT {
     }
 
     @Test
-    void theViewAfterACheckpointShowsIt() throws Exception {
+    void theViewShowsANewCheckpointImmediately() throws Exception {
         a.primary();
         for (int round = 0; round < 3; round++) {
             var before = a.view().control().orElseThrow().checkpoint();
@@ -344,7 +348,7 @@ class PgPostgresIT {
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         awaitReplayed(a, b);
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
-        await("the stream has ended", () -> !b.view().isStreaming());
+        await("streaming has stopped", () -> !b.view().isStreaming());
         // Poll, because the adapter falls back to the older timeline in pg_control if its replication connection gets
         // no response within two seconds.
         await("the third timeline", () -> b.view().wal().timeline().equals(Optional.of(new Timeline(3))));
@@ -411,7 +415,7 @@ class PgPostgresIT {
         a.sql("CREATE TABLE t AS SELECT 1 AS x");
         awaitReplayed(a, b);
         signal("KILL", b.postmasterPid());
-        await("nothing lives", () -> b.serverProcesses().isEmpty());
+        await("all server processes have exited", () -> b.serverProcesses().isEmpty());
         assertThat(b.view().control().orElseThrow().state()).isEqualTo("in archive recovery");
         // Move node a to a new timeline; otherwise pg_rewind would have nothing to do.
         a.postgres.stop(StopMode.FAST, LONG);
@@ -431,10 +435,12 @@ class PgPostgresIT {
         Upstream renamed =
                 new Upstream(a.upstream().name(), "localhost", a.upstream().port(), "postgres");
         b.postgres.follow(PostgresSettings.NONE, Optional.of(renamed), LONG);
-        await("follows the other name", () -> b.view().upstream().equals(Optional.of(renamed)));
+        await("the standby uses the new host name", () -> b.view().upstream().equals(Optional.of(renamed)));
         await("streaming", () -> b.view().isStreaming());
         b.postgres.follow(PostgresSettings.NONE, Optional.empty(), LONG);
-        await("follows nobody", () -> b.view().upstream().isEmpty() && !b.view().isStreaming());
+        await(
+                "the standby has no upstream",
+                () -> b.view().upstream().isEmpty() && !b.view().isStreaming());
         assertThat(b.view().postmasterId()).isEqualTo(postmaster);
     }
 
@@ -446,7 +452,7 @@ class PgPostgresIT {
         a.postgres.onExit(hint::countDown);
         signal("KILL", a.postmasterPid());
         assertThat(hint.await(60, TimeUnit.SECONDS)).isTrue();
-        await("nothing lives", () -> a.serverProcesses().isEmpty());
+        await("all server processes have exited", () -> a.serverProcesses().isEmpty());
         PostgresView view = a.view();
         assertThat(view.process()).isEqualTo(Process.STOPPED);
         assertThat(view.control().orElseThrow().crashedAsPrimary()).isTrue();
@@ -468,7 +474,7 @@ class PgPostgresIT {
             backend = Long.parseLong(LocalSql.text(statement, "SELECT pg_backend_pid()"));
             signal("STOP", backend);
             signal("KILL", a.postmasterPid());
-            await("nothing lives", () -> a.serverProcesses().isEmpty());
+            await("all server processes have exited", () -> a.serverProcesses().isEmpty());
         }
         // Poll, because a killed process loses its working directory shortly before Linux reports it as dead.
         await(
@@ -531,7 +537,7 @@ class PgPostgresIT {
         signal("CONT", a.postmasterPid());
     }
 
-    /** Counts the pg_basebackup processes that write to this directory; concurrent tests run others. */
+    /** Counts the pg_basebackup processes that write to this directory; other tests may run pg_basebackup concurrently. */
     private static long baseBackupsInto(Path dataDir) {
         return ProcFs.all().stream()
                 .filter(stat -> stat.name().equals("pg_basebackup")
@@ -654,7 +660,9 @@ class PgPostgresIT {
 
         a.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
         assertThat(a.view().rejectsAgent()).isTrue();
-        assertThat(a.view().isReplica()).as("by a replication connection").isTrue();
+        assertThat(a.view().isReplica())
+                .as("the role is read over a replication connection")
+                .isTrue();
         assertThat(a.view().sync().abstains()).isTrue();
         a.postgres.promote(new Timeline(2), LONG);
         a.postgres.checkpoint(LONG);
@@ -692,7 +700,9 @@ class PgPostgresIT {
         String heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
         String before = a.query(heartbeat);
         a.postgres.reconfigure(PgFixture.withPasswords(a.config, "not yet"));
-        assertThat(a.view().isPrimary()).as("by the connection it has").isTrue();
+        assertThat(a.view().isPrimary())
+                .as("the existing connection stays in use")
+                .isTrue();
         assertThat(a.query(heartbeat)).isEqualTo(before);
 
         a.sql("ALTER ROLE replicator PASSWORD 'new'");
@@ -720,19 +730,19 @@ class PgPostgresIT {
         a.postgres.stop(StopMode.FAST, LONG);
         assertThat(passwordSentToAnImpostor()).isEmpty();
         a.postgres.startPrimary(withAuthMethod("password"), LONG);
-        assertThat(a.view().isPrimary()).as("the agent is let in").isTrue();
+        assertThat(a.view().isPrimary()).as("the agent can authenticate").isTrue();
         a.postgres.stop(StopMode.FAST, LONG);
         assertThat(passwordSentToAnImpostor()).contains("super: 'secret'");
     }
 
     private String passwordSentToAnImpostor() throws Exception {
         try (ServerSocket impostor = new ServerSocket(a.config.network().port(), 5, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard =
+            CompletableFuture<String> received =
                     CompletableFuture.supplyAsync(() -> ConnectionsTest.requestCleartextPassword(impostor));
             Connections connections = new Connections(a.config, new PgPass(a.config.directories(), PgFixture.USERS));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(LONG)))
                     .isInstanceOf(SQLException.class);
-            return heard.get(LONG.toSeconds(), TimeUnit.SECONDS);
+            return received.get(LONG.toSeconds(), TimeUnit.SECONDS);
         }
     }
 
@@ -750,7 +760,7 @@ class PgPostgresIT {
         for (String method : List.of("md5", "password", "md5")) {
             applyAndAwait(a, withAuthMethod(method));
             applyAndAwait(b, withAuthMethod(method));
-            await("the receiver's own connection by " + method, () -> {
+            await("the WAL receiver's conninfo suits the method " + method, () -> {
                 String used = b.query("SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'");
                 return used != null && used.contains("require_auth=!password") == (refuses && method.equals("md5"));
             });

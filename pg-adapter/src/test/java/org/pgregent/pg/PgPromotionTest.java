@@ -11,13 +11,15 @@ import org.pgregent.pg.process.MarkerFile;
 class PgPromotionTest {
 
     @Test
-    void theMarkerIsRemovedOnlyForThePromotedPostmaster(@TempDir Path folder) throws Exception {
-        Path mark = Files.writeString(folder.resolve("promoting"), "12:345\n");
-        PgPromotion promotion = new PgPromotion(folder, new MarkerFile(mark), null, null, null, null, null);
+    void theMarkerIsRemovedOnlyForThePromotedPostmaster(@TempDir Path tempDir) throws Exception {
+        Path marker = Files.writeString(tempDir.resolve("promoting"), "12:345\n");
+        PgPromotion promotion = new PgPromotion(tempDir, new MarkerFile(marker), null, null, null, null, null);
         promotion.markCompleted("12:344");
-        assertThat(mark).as("an earlier server's view came late").exists();
+        assertThat(marker)
+                .as("a late view of an earlier postmaster does not remove the marker")
+                .exists();
         promotion.markCompleted("12:345");
-        assertThat(mark).doesNotExist();
+        assertThat(marker).doesNotExist();
         promotion.markCompleted("12:345");
     }
 }

@@ -65,7 +65,7 @@ class PgScriptsTest {
     }
 
     private long child() throws Exception {
-        await("it runs", () -> !written().isEmpty());
+        await("the script is running", () -> !written().isEmpty());
         return Long.parseLong(written().get(0));
     }
 
@@ -79,7 +79,7 @@ class PgScriptsTest {
         scripts.runCallback(settings, new Callback(Event.ON_STOP, Role.REPLICA));
         scripts.runCallback(settings, new Callback(Event.ON_RESTART, Role.REPLICA));
         scripts.runCallback(settings, new Callback(Event.ON_START, Role.REPLICA));
-        await("told", () -> !written().isEmpty());
+        await("the callback has run", () -> !written().isEmpty());
         assertThat(written()).containsExactly("on_start replica it's a scope");
     }
 
@@ -90,7 +90,7 @@ class PgScriptsTest {
         scripts.runCallback(settings, new Callback(Event.ON_START, Role.REPLICA));
         long child = child();
         scripts.runCallback(settings, new Callback(Event.ON_ROLE_CHANGE, Role.PRIMARY));
-        await("told", () -> written().size() == 2);
+        await("the callback has run", () -> written().size() == 2);
         assertThat(isAlive(child)).isFalse();
         assertThat(written().get(1)).startsWith("on_role_change primary ");
     }
@@ -102,7 +102,7 @@ class PgScriptsTest {
         scripts.runCallback(settings, new Callback(Event.ON_START, Role.PRIMARY));
         long child = child();
         scripts.runCallback(settings, new Callback(Event.ON_RELOAD, Role.PRIMARY));
-        await("told", () -> written().size() == 2);
+        await("the callback has run", () -> written().size() == 2);
         assertThat(isAlive(child)).isTrue();
         ProcessHandle.of(child).ifPresent(ProcessHandle::destroyForcibly);
     }
@@ -114,7 +114,7 @@ class PgScriptsTest {
         for (Event event : List.of(Event.ON_START, Event.ON_RESTART, Event.ON_STOP)) {
             scripts.runCallback(settings, new Callback(event, Role.PRIMARY));
         }
-        await("told", () -> !written().isEmpty());
+        await("the callback has run", () -> !written().isEmpty());
         assertThat(written()).hasSize(1);
     }
 
@@ -139,23 +139,25 @@ class PgScriptsTest {
         scripts.beforeStop(with(Map.of("before_stop", shell("echo $$ >> '" + log + "'; exit 1"))), () -> false);
         assertThat(written()).hasSize(1);
 
-        AtomicBoolean hurry = new AtomicBoolean();
-        Thread leaseEnds = new Thread(() -> {
+        AtomicBoolean urgent = new AtomicBoolean();
+        Thread leaseExpiry = new Thread(() -> {
             try {
-                await("it runs", () -> written().size() == 2);
+                await("the script is running", () -> written().size() == 2);
             } catch (Exception e) {
                 throw new IllegalStateException(e);
             } finally {
-                hurry.set(true);
+                urgent.set(true);
             }
         });
-        leaseEnds.start();
+        leaseExpiry.start();
         PostgresSettings hanging = with(Map.of("before_stop", shell(HANGS.formatted(log))));
-        scripts.beforeStop(hanging, hurry::get);
-        leaseEnds.join();
+        scripts.beforeStop(hanging, urgent::get);
+        leaseExpiry.join();
         assertThat(isAlive(Long.parseLong(written().get(1)))).isFalse();
 
-        scripts.beforeStop(hanging, hurry::get);
-        assertThat(written()).as("there is no time to begin").hasSize(2);
+        scripts.beforeStop(hanging, urgent::get);
+        assertThat(written())
+                .as("the script is not started if the stop is already urgent")
+                .hasSize(2);
     }
 }

@@ -27,7 +27,7 @@ import org.pgregent.pg.process.PgVersions;
 @Tag("long")
 class ReplayIT {
 
-    private static final Duration STANDSTILL = Duration.ofSeconds(10);
+    private static final Duration STALL_TIMEOUT = Duration.ofSeconds(10);
 
     @TempDir
     Path tempDir;
@@ -60,19 +60,19 @@ class ReplayIT {
         }
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
         Path archive = a.dataDir().resolve("pg_wal");
-        Map<String, Object> slowly = Map.of("restore_command", "cp " + archive + "/%f %p && sleep 2");
+        Map<String, Object> slowRestore = Map.of("restore_command", "cp " + archive + "/%f %p && sleep 2");
         b.postgres.startReplica(
-                new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", slowly), List.of()),
+                new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", slowRestore), List.of()),
                 Optional.empty(),
                 LONG);
         long began = System.nanoTime();
 
         // Replay takes 2 s per WAL file and over 20 s in all. So the promotion succeeds only if this 10 s timeout
         // restarts whenever replay makes progress.
-        Duration standstill = Duration.ofSeconds(10);
-        b.postgres.promote(new Timeline(1), standstill);
+        Duration stallTimeout = Duration.ofSeconds(10);
+        b.postgres.promote(new Timeline(1), stallTimeout);
 
-        assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(standstill);
+        assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(stallTimeout);
         assertThat(b.query("SELECT to_regclass('t11')")).isEqualTo("t11");
     }
 
@@ -80,7 +80,7 @@ class ReplayIT {
     void promotionFailsIfReplayIsStuck() throws Exception {
         long replay = Long.parseLong(b.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"));
         signal("STOP", replay);
-        assertThatThrownBy(() -> b.postgres.promote(new Timeline(1), STANDSTILL))
+        assertThatThrownBy(() -> b.postgres.promote(new Timeline(1), STALL_TIMEOUT))
                 .hasMessageContaining("replay has been stuck at 0/")
                 .hasMessageContaining("for 10 s (primary_start_timeout)");
         signal("CONT", replay);
@@ -98,17 +98,17 @@ class ReplayIT {
         a.postgres.startPrimary(new PostgresSettings(more, Map.of(), List.of()), LONG);
         if (PgVersions.ofDataDirectory(b.dataDir()) >= 14) {
             await(
-                    "a pause",
+                    "replay is paused",
                     () -> b.view().wal().insufficientSettings().equals(Optional.of("max_connections = 150, here 100")));
         } else {
             // PostgreSQL 13 exits instead of pausing replay, and the agent restarts it.
-            await("its end", () -> b.view().process() == PostgresView.Process.STOPPED);
+            await("PostgreSQL has exited", () -> b.view().process() == PostgresView.Process.STOPPED);
         }
 
         b.postgres.stop(StopMode.FAST, LONG);
         b.postgres.startReplica(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);
         a.sql("CREATE TABLE t ()");
-        await("replay goes on", () -> b.query("SELECT to_regclass('t')") != null);
+        await("replay resumes", () -> b.query("SELECT to_regclass('t')") != null);
         assertThat(b.view().wal().insufficientSettings()).isEmpty();
     }
 
@@ -127,9 +127,9 @@ class ReplayIT {
         a.sql("CREATE TABLE last ()");
         a.postgres.stop(StopMode.IMMEDIATE, LONG);
         Path archive = a.dataDir().resolve("pg_wal");
-        Map<String, Object> fromThere = Map.of("restore_command", "cp " + archive + "/%f %p");
+        Map<String, Object> recoveryConf = Map.of("restore_command", "cp " + archive + "/%f %p");
         PostgresSettings settings =
-                new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", fromThere), List.of());
+                new PostgresSettings(new TreeMap<>(), Map.of("recovery_conf", recoveryConf), List.of());
 
         // Either call may throw: PostgreSQL 13 exits as soon as it replays the higher max_connections, which may be
         // before the promotion.

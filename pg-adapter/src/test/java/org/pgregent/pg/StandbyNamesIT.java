@@ -64,7 +64,7 @@ class StandbyNamesIT {
     /** PostgreSQL ignores a reload while any configuration file has a syntax error or an unknown parameter. */
     @ParameterizedTest
     @ValueSource(strings = {"work_mem = 'unclosed", "wrok_mem = 1"})
-    void anErrorInAHandEditedFileDoesNotPreventAPromotionInStrictMode(String wrongLine) throws Exception {
+    void anErrorInAManuallyEditedFileDoesNotPreventAPromotionInStrictMode(String wrongLine) throws Exception {
         try (PgFixture a = new PgFixture(tempDir, "node-a").primary()) {
             Path base = a.config.dataDir().resolve("postgresql.base.conf");
             String original = Files.readString(base) + "app.tenant = 'it''s'\n";
@@ -123,7 +123,8 @@ class StandbyNamesIT {
                 FutureTask<String> commit = new FutureTask<>(() -> a.query("SELECT lo_create(7)"));
                 new Thread(commit).start();
                 await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
-                await("its replay", () -> b.query("SELECT count(*) FROM pg_largeobject_metadata")
+                await("the standby has replayed the commit", () -> b.query(
+                                "SELECT count(*) FROM pg_largeobject_metadata")
                         .equals("1"));
 
                 a.postgres.applyConfiguration(managed(B, true, false), LONG);
@@ -237,7 +238,7 @@ class StandbyNamesIT {
         a.postgres.applyConfiguration(managed(B, true, true), LONG);
         assertThatThrownBy(() -> logInAsClient(a)).hasMessageContaining("rejects");
         assertThat(a.dataDir().resolve("pg_hba.conf"))
-                .as("the file that a copy would get")
+                .as("the pg_hba.conf that a base backup would contain")
                 .hasContent(rules);
         b.postgres.startReplica(delayed(), Optional.of(a.upstream()), LONG);
         await("streaming", () -> b.view().isStreaming());
@@ -263,7 +264,7 @@ class StandbyNamesIT {
 
         b.postgres.stop(StopMode.FAST, LONG);
         b.postgres.startReplica(PostgresSettings.NONE, Optional.empty(), LONG);
-        await("the end of its WAL", () -> !b.view().sync().abstains());
+        await("the standby has replayed all its WAL", () -> !b.view().sync().abstains());
         assertThat(b.view().wal().position().orElseThrow()).isGreaterThanOrEqualTo(confirmed);
     }
 

@@ -192,20 +192,20 @@ final class ConsulHttp implements AutoCloseable {
         @Override
         protected CloseableHttpResponse doExecute(
                 HttpHost target, org.apache.http.HttpRequest request, HttpContext context) throws IOException {
-            HttpUriRequest asked = (HttpUriRequest) request;
-            changes = !asked.getMethod().equals("GET");
+            HttpUriRequest uriRequest = (HttpUriRequest) request;
+            changes = !uriRequest.getMethod().equals("GET");
             HttpEntity entity = request instanceof HttpEntityEnclosingRequest enclosing ? enclosing.getEntity() : null;
             BodyPublisher body = entity == null
                     ? BodyPublishers.noBody()
                     : BodyPublishers.ofByteArray(EntityUtils.toByteArray(entity));
-            String path = asked.getURI().getRawPath();
-            String query = asked.getURI().getRawQuery();
+            String path = uriRequest.getURI().getRawPath();
+            String query = uriRequest.getURI().getRawQuery();
             URI uri = URI.create(settings.address() + path + (query == null ? "" : "?" + query));
             try {
-                RawResponse got = send(asked.getMethod(), uri, body, deadline);
-                AdapterResponse response = new AdapterResponse(got.status());
-                got.headers().map().forEach((name, values) -> response.setHeader(name, values.get(0)));
-                response.setEntity(new ByteArrayEntity(got.body().getBytes(StandardCharsets.UTF_8)));
+                RawResponse raw = send(uriRequest.getMethod(), uri, body, deadline);
+                AdapterResponse response = new AdapterResponse(raw.status());
+                raw.headers().map().forEach((name, values) -> response.setHeader(name, values.get(0)));
+                response.setEntity(new ByteArrayEntity(raw.body().getBytes(StandardCharsets.UTF_8)));
                 return response;
             } catch (DcsException e) {
                 throw new WrappedDcsException(e);

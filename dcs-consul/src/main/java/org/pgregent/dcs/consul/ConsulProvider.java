@@ -17,7 +17,7 @@ public final class ConsulProvider implements DcsProvider {
         return "consul";
     }
 
-    /** Returns 8 s. Consul guarantees a lease for only half its ttl, and that half must outlast an election. */
+    /** Returns 8 s. Consul guarantees a lease for only half its ttl, which must outlast a Consul leader election. */
     @Override
     public Duration shortestTtl() {
         return Duration.ofSeconds(8);

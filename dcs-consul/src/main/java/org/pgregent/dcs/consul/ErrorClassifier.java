@@ -20,8 +20,8 @@ record ErrorClassifier(ConsulSettings settings) {
     private static final Set<String> NOT_PROCESSED =
             Set.of("No cluster leader", "rpc error making call: No cluster leader", "No known Consul servers");
 
-    /** Returns the exception for an HTTP error response; {@code changes} is true if the request was a write. */
-    DcsException failure(int status, String body, boolean changes) {
+    /** Returns the exception for an HTTP error response; {@code isWrite} is true if the request was a write. */
+    DcsException failure(int status, String body, boolean isWrite) {
         String text = body.strip();
         String message = "Consul at " + settings.address() + " returned HTTP " + status + ": " + text;
         if (status == 403 || status == 401 || deniesPermission(text)) {
@@ -44,14 +44,14 @@ record ErrorClassifier(ConsulSettings settings) {
         if (status >= 300 && status < 500) {
             return new DcsRefusedException(message + "; check that this address belongs to a Consul agent");
         }
-        return changes ? new DcsIndeterminateException(message) : new DcsUnavailableException(message);
+        return isWrite ? new DcsIndeterminateException(message) : new DcsUnavailableException(message);
     }
 
     static boolean deniesPermission(String text) {
         return text.contains("Permission denied") || text.contains("ACL not found");
     }
 
-    DcsException failure(Throwable failure, boolean changes) {
+    DcsException failure(Throwable failure, boolean isWrite) {
         String at = settings.address().toString();
         if (failure instanceof ConnectException
                 || failure instanceof HttpConnectTimeoutException
@@ -60,13 +60,13 @@ record ErrorClassifier(ConsulSettings settings) {
                     "could not connect to Consul at " + at + " (" + reason(failure) + ")", failure);
         }
         if (failure instanceof SSLException) {
-            return tlsFailure(failure, changes);
+            return tlsFailure(failure, isWrite);
         }
         String what = "the connection to Consul at " + at + " was lost (" + reason(failure) + ")";
-        return changes ? new DcsIndeterminateException(what, failure) : new DcsUnavailableException(what, failure);
+        return isWrite ? new DcsIndeterminateException(what, failure) : new DcsUnavailableException(what, failure);
     }
 
-    private DcsException tlsFailure(Throwable failure, boolean changes) {
+    private DcsException tlsFailure(Throwable failure, boolean isWrite) {
         String section = settings.section();
         Throwable certificate = findCause(failure, CertificateException.class);
         if (certificate != null) {
@@ -90,7 +90,7 @@ record ErrorClassifier(ConsulSettings settings) {
                     failure);
         }
         String what = "the TLS connection to Consul at " + settings.address() + " failed (" + text + ")";
-        return !changes || failure instanceof SSLHandshakeException
+        return !isWrite || failure instanceof SSLHandshakeException
                 ? new DcsUnavailableException(what, failure)
                 : new DcsIndeterminateException(what, failure);
     }

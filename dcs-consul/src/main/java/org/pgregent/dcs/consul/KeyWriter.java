@@ -129,7 +129,7 @@ final class KeyWriter {
     /** Interprets the errors of a failed transaction. Consul has rolled back the whole transaction. */
     private WriteResult notWritten(String key, Expect expect, JsonElement errors, DcsDeadline deadline)
             throws DcsException {
-        boolean unexpected = false;
+        boolean conflict = false;
         boolean leaseGone = false;
         for (JsonElement element : errors.getAsJsonArray()) {
             JsonObject error = element.getAsJsonObject();
@@ -139,13 +139,13 @@ final class KeyWriter {
             }
             // Consul provides no error code, so the error text has to be matched.
             leaseGone |= what.contains("invalid session");
-            unexpected |=
+            conflict |=
                     !(expect instanceof Expect.Anything) && error.get("OpIndex").getAsInt() == 0;
         }
         if (leaseGone) {
             return new WriteResult.LeaseGone();
         }
-        if (unexpected) {
+        if (conflict) {
             return new WriteResult.Conflict(current(key, deadline));
         }
         throw new DcsUnavailableException("Consul rolled back the transaction on " + key + ": " + errors);

@@ -82,7 +82,7 @@ final class PrefixWatch {
             try {
                 Response<List<GetBinaryValue>> answer = blockingQuery(index);
                 Map<String, Long> now = versions(answer.getValue());
-                // Notify on a change, and also after a start or failure ("last" is empty), when one may be missed.
+                // Also notify after a start or a failure ("last" is empty), because a change may have been missed.
                 if (!last.equals(Optional.of(now))) {
                     hint();
                 }

@@ -54,7 +54,7 @@ final class Sessions {
         session.setTtl(inSeconds(sessionTtl));
         session.setBehavior(Session.Behavior.DELETE);
         session.setLockDelay(0);
-        // Ignore consul.checks: a failing health check would release the keys while their holder still relies on them.
+        // Ignore the consul.checks setting: a failed health check would delete the leader key of a running primary.
         session.setChecks(List.of());
         long before = System.nanoTime();
         String id;
@@ -108,11 +108,11 @@ final class Sessions {
             throw new DcsUnavailableException("Consul did not renew session " + lease.id()
                     + " although it exists; the Consul leader may have just changed");
         }
-        HeldSession former = heldSessions.get(lease.id());
-        if (former == null || isOverdue(lease)) {
+        HeldSession previous = heldSessions.get(lease.id());
+        if (previous == null || isOverdue(lease)) {
             return revokeOverdue(lease, deadline);
         }
-        heldSessions.put(lease.id(), new HeldSession(former.sessionTtl(), before));
+        heldSessions.put(lease.id(), new HeldSession(previous.sessionTtl(), before));
         return true;
     }
 

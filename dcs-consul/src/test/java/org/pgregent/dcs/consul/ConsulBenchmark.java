@@ -36,7 +36,7 @@ final class ConsulBenchmark {
         for (int count : new int[] {1, 3}) {
             Path directory = Files.createTempDirectory("consul-figures");
             try (ConsulServer consul = ConsulServer.start(directory, ConsulServer.Options.plain(count))) {
-                System.out.println(count + " server(s), asked through one that does not lead if there is one");
+                System.out.println(count + " server(s), queried through a follower if there is one");
                 int leader = consul.leader();
                 measureLatencies(consul, (leader + 1) % count);
                 measureLeaseExpiry(consul, (leader + 1) % count);
@@ -110,11 +110,12 @@ final class ConsulBenchmark {
                 holder.renew(lease, CALL);
                 hinted.acquire();
                 System.out.printf(
-                        "ttl 8 s, safe for %d ms: others are told after %d ms",
+                        "ttl 8 s, safe for %d ms: other clients are notified after %d ms",
                         lease.safeTtl().toMillis(), since(start));
                 start = System.nanoTime();
                 boolean renewed = holder.renew(lease, CALL);
-                System.out.printf("; the holder, asking then, knows (%s) within %d ms%n", !renewed, since(start));
+                System.out.printf(
+                        "; the holder's next renewal reports the expiry (%s) within %d ms%n", !renewed, since(start));
                 Objects.requireNonNull(watch);
             }
         }
@@ -127,7 +128,7 @@ final class ConsulBenchmark {
             consul.kill(leader);
             long start = System.nanoTime();
             until(() -> dcs.renew(lease, Duration.ofSeconds(1)));
-            System.out.printf("leader of the servers killed: renewed again after %d ms%n", since(start));
+            System.out.printf("Consul leader killed: renewed again after %d ms%n", since(start));
         }
     }
 

@@ -31,7 +31,7 @@ class ConsulContractIT extends DcsContract {
         @Override
         public Set<Ability> abilities() {
             EnumSet<Ability> abilities = EnumSet.allOf(Ability.class);
-            abilities.remove(Ability.TAKES_UP_FORMER_LEASE);
+            abilities.remove(Ability.RESUMES_PREVIOUS_LEASE);
             return abilities;
         }
 

@@ -54,7 +54,7 @@ class ConsulExpiryIT {
     }
 
     private static void eventually(String what, Callable<Boolean> condition) throws Exception {
-        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             try {
                 if (condition.call()) {
@@ -63,7 +63,7 @@ class ConsulExpiryIT {
             } catch (DcsException notYet) {
                 assertThat(notYet).isNotNull();
             }
-            assertThat(System.nanoTime()).as("in time: %s", what).isLessThan(end);
+            assertThat(System.nanoTime()).as("in time: %s", what).isLessThan(deadline);
             TimeUnit.MILLISECONDS.sleep(10);
         }
     }
@@ -102,7 +102,7 @@ class ConsulExpiryIT {
                 return true;
             }
             assertThat(Duration.ofNanos(System.nanoTime() - granting))
-                    .as("ended early: %s", key)
+                    .as("the lease of %s must not expire early", key)
                     .isGreaterThanOrEqualTo(lease.safeTtl());
             return false;
         });
@@ -115,33 +115,34 @@ class ConsulExpiryIT {
      */
     private static List<Double> awaitLifetimes(Map<String, Lease> leases, Map<String, Long> since, Dcs observer)
             throws Exception {
-        List<Double> lives = new ArrayList<>();
-        Map<String, Lease> left = new HashMap<>(leases);
+        List<Double> lifetimes = new ArrayList<>();
+        Map<String, Lease> remaining = new HashMap<>(leases);
         String prefix = leases.keySet().iterator().next().replaceAll("/[^/]*$", "");
-        eventually("all keys go with their leases", () -> {
+        eventually("all keys expire with their leases", () -> {
             DcsSnapshot now = observer.readAll(prefix, CALL);
             long at = System.nanoTime();
-            left.entrySet().removeIf(key -> {
+            remaining.entrySet().removeIf(key -> {
                 if (now.get(key.getKey()).isPresent()) {
                     return false;
                 }
-                Duration lived = Duration.ofNanos(at - since.get(key.getKey()));
-                assertThat(lived)
+                Duration lifetime = Duration.ofNanos(at - since.get(key.getKey()));
+                assertThat(lifetime)
                         .as(key.getKey())
                         .isGreaterThanOrEqualTo(key.getValue().safeTtl());
-                lives.add((double) lived.toNanos() / key.getValue().slack().toNanos());
+                lifetimes.add(
+                        (double) lifetime.toNanos() / key.getValue().slack().toNanos());
                 return true;
             });
-            return left.isEmpty();
+            return remaining.isEmpty();
         });
-        lives.sort(null);
-        return lives;
+        lifetimes.sort(null);
+        return lifetimes;
     }
 
-    private static void report(String what, List<Double> lives) {
+    private static void report(String what, List<Double> lifetimes) {
         System.out.printf(
                 "%s: %d sessions lived for %.3f to %.3f of their TTL%n",
-                what, lives.size(), lives.get(0), lives.get(lives.size() - 1));
+                what, lifetimes.size(), lifetimes.get(0), lifetimes.get(lifetimes.size() - 1));
     }
 
     @Test
@@ -156,7 +157,7 @@ class ConsulExpiryIT {
                 since.put(key, held.sinceNanos());
                 leases.put(key, held.lease());
             }
-            report("left alone", awaitLifetimes(leases, since, observer));
+            report("without renewals", awaitLifetimes(leases, since, observer));
         }
     }
 
@@ -239,7 +240,7 @@ class ConsulExpiryIT {
                 consul.process(leader).freeze();
                 try {
                     eventually(
-                            "the key goes",
+                            "the key expires",
                             () -> observer.readAll("/slept", CALL).get(key).isEmpty());
                     for (int i = 0; i < each; i++) {
                         plain.add(inBackground(() -> raw.put(
@@ -266,7 +267,7 @@ class ConsulExpiryIT {
             consul.awaitServing();
         }
         System.out.printf(
-                "of %d renewals of an ended session, Consul itself confirmed %d, we none%n",
+                "of %d renewals of an expired session, Consul confirmed %d and our client none%n",
                 rounds * each, confirmedByConsul);
     }
 

@@ -44,7 +44,7 @@ class ConsulFaultsIT {
     private static final Duration SHORT = Duration.ofMillis(800);
 
     /** The longest that a failing call may take: its timeout plus a margin for a busy machine. */
-    private static final Duration IN_TIME = SHORT.plusSeconds(10);
+    private static final Duration MAX_CALL_DURATION = SHORT.plusSeconds(10);
 
     @TempDir
     static Path directory;
@@ -96,14 +96,14 @@ class ConsulFaultsIT {
             long start = System.nanoTime();
             Throwable failure = catchThrowable(call::call);
             assertThat(failure).isInstanceOf(DcsException.class).isNotInstanceOf(DcsRefusedException.class);
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(IN_TIME);
+            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(MAX_CALL_DURATION);
         }
         network.restore();
         eventually("the lease is renewed", () -> dcs.renew(lease, CALL));
     }
 
     private static void eventually(String what, Callable<Boolean> condition) throws Exception {
-        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             try {
                 if (condition.call()) {
@@ -112,7 +112,7 @@ class ConsulFaultsIT {
             } catch (DcsUnavailableException | DcsIndeterminateException notYet) {
                 assertThat(notYet).hasMessageContaining("Consul");
             }
-            assertThat(System.nanoTime()).as(what).isLessThan(end);
+            assertThat(System.nanoTime()).as(what).isLessThan(deadline);
             TimeUnit.MILLISECONDS.sleep(20);
         }
     }
@@ -151,7 +151,7 @@ class ConsulFaultsIT {
         network.delay(SHORT.multipliedBy(2));
         long start = System.nanoTime();
         assertThatThrownBy(() -> dcs.renew(lease, SHORT)).isInstanceOf(DcsException.class);
-        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(IN_TIME);
+        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(MAX_CALL_DURATION);
         network.delay(Duration.ZERO);
         eventually("the lease is renewed", () -> dcs.renew(lease, CALL));
     }
@@ -164,11 +164,11 @@ class ConsulFaultsIT {
     void aDelayedWriteDoesNotOverwriteANewerValue() throws Exception {
         try (Dcs other = consul.connect(0, "n2", CALL)) {
             network.blackHole();
-            eventually("a write is on its way when it is given up", () -> {
+            eventually("a write times out after it was sent", () -> {
                 try {
                     dcs.put("/late/a", new byte[] {1}, Expect.absent(), Optional.empty(), SHORT);
-                    throw new AssertionError("answered by a network that swallows everything");
-                } catch (DcsIndeterminateException givenUp) {
+                    throw new AssertionError("got a response although the network drops all traffic");
+                } catch (DcsIndeterminateException timedOut) {
                     return true;
                 }
             });
@@ -186,18 +186,18 @@ class ConsulFaultsIT {
     void aWatchDetectsABlackHoleAndRecovers() throws Exception {
         AtomicInteger hints = new AtomicInteger();
         try (Watch watch = dcs.watch(Set.of("/watched/a"), hints::incrementAndGet)) {
-            eventually("a hint", () -> hints.get() > 0);
+            eventually("the first watch notification", () -> hints.get() > 0);
             int before = hints.get();
             network.blackHole();
-            eventually("a hint that nothing is heard any more", () -> hints.get() > before);
+            eventually("a watch notification for the lost connection", () -> hints.get() > before);
             int silent = hints.get();
             network.restore();
-            eventually("a hint that it is back", () -> hints.get() > silent);
+            eventually("a watch notification after reconnecting", () -> hints.get() > silent);
             int back = hints.get();
             try (Dcs other = consul.connect(0, "n2", CALL)) {
                 other.put("/watched/a", new byte[1], Expect.anything(), Optional.empty(), CALL);
             }
-            eventually("a hint on a write", () -> hints.get() > back);
+            eventually("a watch notification for a write", () -> hints.get() > back);
             assertThat(watch).isNotNull();
         }
     }
@@ -206,7 +206,7 @@ class ConsulFaultsIT {
     void anUnwatchedKeyTriggersNoNotification() throws Exception {
         AtomicInteger hints = new AtomicInteger();
         try (Watch watch = dcs.watch(Set.of("/quiet/a"), hints::incrementAndGet)) {
-            eventually("a hint", () -> hints.get() > 0);
+            eventually("the first watch notification", () -> hints.get() > 0);
             TimeUnit.MILLISECONDS.sleep(200);
             int before = hints.get();
             for (int i = 0; i < 10; i++) {

@@ -56,13 +56,13 @@ class ConsulInContainersIT extends DcsContract {
 
         void awaitServing() throws Exception {
             try (Dcs dcs = connect("probe")) {
-                long end = System.nanoTime() + recoveryTime().toNanos();
+                long deadline = System.nanoTime() + recoveryTime().toNanos();
                 while (true) {
                     try {
                         dcs.readAll("/probe", Duration.ofSeconds(2));
                         return;
                     } catch (DcsUnavailableException notYet) {
-                        if (System.nanoTime() > end) {
+                        if (System.nanoTime() > deadline) {
                             throw notYet;
                         }
                         TimeUnit.MILLISECONDS.sleep(50);

@@ -53,13 +53,13 @@ public final class ConsulServer implements AutoCloseable {
 
     private record Ports(int http, int server, int serf) {}
 
-    private final Path folder;
+    private final Path directory;
     private final Options options;
     private final List<Ports> ports = new ArrayList<>();
     private final List<Optional<ServerProcess>> processes = new ArrayList<>();
 
-    private ConsulServer(Path folder, Options options) throws IOException {
-        this.folder = Files.createDirectories(folder);
+    private ConsulServer(Path directory, Options options) throws IOException {
+        this.directory = Files.createDirectories(directory);
         this.options = options;
         List<Integer> free = FreePorts.take(3 * options.count);
         for (int i = 0; i < options.count; i++) {
@@ -70,14 +70,14 @@ public final class ConsulServer implements AutoCloseable {
     }
 
     /** Starts a single Consul server and waits until it accepts requests. */
-    public static ConsulServer start(Path folder) throws Exception {
-        return start(folder, Options.plain(1));
+    public static ConsulServer start(Path directory) throws Exception {
+        return start(directory, Options.plain(1));
     }
 
     /** Starts the Consul servers and waits until all of them accept requests. */
-    public static ConsulServer start(Path folder, Options options) throws Exception {
+    public static ConsulServer start(Path directory, Options options) throws Exception {
         for (int attempt = 1; ; attempt++) {
-            ConsulServer started = new ConsulServer(folder.resolve("attempt" + attempt), options);
+            ConsulServer started = new ConsulServer(directory.resolve("attempt" + attempt), options);
             try {
                 started.startAll();
                 started.awaitServing();
@@ -99,7 +99,9 @@ public final class ConsulServer implements AutoCloseable {
         Ports own = ports.get(i);
         StringBuilder json = new StringBuilder("{\"server\":true,\"bootstrap_expect\":" + options.count);
         json.append(",\"node_name\":\"s").append(i + 1).append('"');
-        json.append(",\"data_dir\":\"").append(folder.resolve("data" + (i + 1))).append('"');
+        json.append(",\"data_dir\":\"")
+                .append(directory.resolve("data" + (i + 1)))
+                .append('"');
         json.append(",\"bind_addr\":\"127.0.0.1\",\"client_addr\":\"127.0.0.1\"");
         boolean tls = options.ca.isPresent();
         json.append(",\"ports\":{\"dns\":-1,\"grpc\":-1,\"serf_wan\":-1");
@@ -134,7 +136,7 @@ public final class ConsulServer implements AutoCloseable {
         options.token.ifPresent(token -> json.append(",\"acl\":{\"enabled\":true,\"default_policy\":\"deny\","
                 + "\"tokens\":{\"master\":\"" + token + "\",\"agent\":\"" + token + "\"}}"));
         Files.writeString(
-                folder.resolve("s" + (i + 1) + ".json"), json.append("}").toString());
+                directory.resolve("s" + (i + 1) + ".json"), json.append("}").toString());
     }
 
     public int count() {
@@ -157,7 +159,7 @@ public final class ConsulServer implements AutoCloseable {
         Map<String, Object> section = new HashMap<>();
         section.put("host", "127.0.0.1:" + port(i));
         section.put("scheme", options.ca.isPresent() ? "https" : "http");
-        options.ca.ifPresent(authority -> section.put("cacert", authority.ca().toString()));
+        options.ca.ifPresent(issuer -> section.put("cacert", issuer.ca().toString()));
         options.token.ifPresent(token -> section.put("token", token));
         return section;
     }
@@ -167,7 +169,7 @@ public final class ConsulServer implements AutoCloseable {
     }
 
     public Dcs connect(Map<String, Object> section, String node, Duration ttl) throws DcsException {
-        return new ConsulProvider().connect(new DcsConfig("consul", section, node, folder, ttl));
+        return new ConsulProvider().connect(new DcsConfig("consul", section, node, directory, ttl));
     }
 
     public void start(int i) throws IOException {
@@ -175,8 +177,8 @@ public final class ConsulServer implements AutoCloseable {
                 i,
                 Optional.of(ServerProcess.start(
                         "s" + (i + 1),
-                        folder,
-                        List.of("consul", "agent", "-config-file=" + folder.resolve("s" + (i + 1) + ".json")))));
+                        directory,
+                        List.of("consul", "agent", "-config-file=" + directory.resolve("s" + (i + 1) + ".json")))));
     }
 
     public void startAll() throws IOException {
@@ -211,7 +213,7 @@ public final class ConsulServer implements AutoCloseable {
     }
 
     private void awaitServing(int i, Map<String, Object> section) throws Exception {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         try (Dcs dcs = connect(section, "probe", Duration.ofSeconds(20))) {
             while (true) {
                 try {
@@ -221,7 +223,7 @@ public final class ConsulServer implements AutoCloseable {
                     // With ACLs, a rejection may be temporary: the servers know no tokens until they have elected a
                     // leader.
                     boolean permanent = notYet instanceof DcsRefusedException && options.token.isEmpty();
-                    if (permanent || System.nanoTime() > end || !allAlive()) {
+                    if (permanent || System.nanoTime() > deadline || !allAlive()) {
                         throw new IllegalStateException("consul " + (i + 1) + " does not serve:\n" + logs(), notYet);
                     }
                     TimeUnit.MILLISECONDS.sleep(50);
@@ -244,8 +246,8 @@ public final class ConsulServer implements AutoCloseable {
 
     /** Waits until a Consul leader is elected and returns its index. */
     public int leader() throws Exception {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
-        while (System.nanoTime() < end) {
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        while (System.nanoTime() < deadline) {
             for (int i = 0; i < options.count; i++) {
                 if (isLeader(i)) {
                     return i;
@@ -253,7 +255,7 @@ public final class ConsulServer implements AutoCloseable {
             }
             TimeUnit.MILLISECONDS.sleep(50);
         }
-        throw new IllegalStateException("no server leads");
+        throw new IllegalStateException("no Consul leader was elected");
     }
 
     private boolean isLeader(int i) throws IOException {

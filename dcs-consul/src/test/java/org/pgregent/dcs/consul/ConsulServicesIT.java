@@ -73,11 +73,11 @@ class ConsulServicesIT {
      * Waits until the catalog has {@code size} instances of the service. The Consul agent syncs services to the catalog
      * asynchronously.
      */
-    private static JsonArray awaitCatalogue(int size) throws Exception {
-        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+    private static JsonArray awaitCatalog(int size) throws Exception {
+        long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         JsonArray found = list("/v1/catalog/service/batman");
         while (found.size() != size) {
-            assertThat(System.nanoTime()).as("found %s", found).isLessThan(end);
+            assertThat(System.nanoTime()).as("found %s", found).isLessThan(deadline);
             TimeUnit.MILLISECONDS.sleep(20);
             found = list("/v1/catalog/service/batman");
         }
@@ -99,7 +99,7 @@ class ConsulServicesIT {
         try (Dcs dcs = consul.connect(section, "n1", CALL)) {
             ServiceRegistry services = dcs.services().orElseThrow();
             services.register(service("primary", "primary", "master"), CALL);
-            JsonObject found = awaitCatalogue(1).get(0).getAsJsonObject();
+            JsonObject found = awaitCatalog(1).get(0).getAsJsonObject();
             assertThat(tags(found)).containsExactly("tag1", "tag2", "primary", "master");
             assertThat(found.get("ServiceID").getAsString()).isEqualTo("batman/n 1");
             assertThat(found.get("ServiceAddress").getAsString()).isEqualTo("127.0.0.1");
@@ -111,13 +111,13 @@ class ConsulServicesIT {
             assertThat(check).isNotNull();
 
             services.register(service("replica", "replica"), CALL);
-            long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
-            while (!tags(awaitCatalogue(1).get(0)).equals(List.of("tag1", "tag2", "replica"))) {
-                assertThat(System.nanoTime()).isLessThan(end);
+            long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+            while (!tags(awaitCatalog(1).get(0)).equals(List.of("tag1", "tag2", "replica"))) {
+                assertThat(System.nanoTime()).isLessThan(deadline);
                 TimeUnit.MILLISECONDS.sleep(20);
             }
             services.deregister("batman/n 1", CALL);
-            awaitCatalogue(0);
+            awaitCatalog(0);
             services.deregister("batman/n 1", CALL);
         }
     }

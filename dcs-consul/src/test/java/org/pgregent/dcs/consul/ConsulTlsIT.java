@@ -85,7 +85,7 @@ class ConsulTlsIT {
      * because the server closes the connection when it rejects a client, so some attempts see only a connection error.
      */
     private static void assertEventuallyRefused(Dcs dcs, String... fragments) throws Exception {
-        long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
         while (true) {
             Throwable failure = catchThrowable(() -> dcs.readAll("/tls", CALL));
             if (failure instanceof DcsRefusedException) {
@@ -93,7 +93,7 @@ class ConsulTlsIT {
                 return;
             }
             assertThat(failure).isInstanceOf(DcsUnavailableException.class);
-            assertThat(System.nanoTime()).isLessThan(end);
+            assertThat(System.nanoTime()).isLessThan(deadline);
             TimeUnit.MILLISECONDS.sleep(10);
         }
     }
@@ -117,9 +117,9 @@ class ConsulTlsIT {
 
     @Test
     void aServerFromAnUntrustedCaIsRefused() throws Exception {
-        TestCertificates stranger = TestCertificates.in(directory.resolve("stranger"));
+        TestCertificates untrustedCa = TestCertificates.in(directory.resolve("stranger"));
         Map<String, Object> section = withClient(client.certificate(), client.key());
-        section.put("cacert", stranger.ca().toString());
+        section.put("cacert", untrustedCa.ca().toString());
         assertRefused(right, section, "consul.cacert", "127.0.0.1");
         // The server must also be rejected without cacert: the client then uses the JDK's default trust store, which
         // lacks the test CA.
@@ -156,18 +156,20 @@ class ConsulTlsIT {
 
     @Test
     void reloadsARenewedClientCertificateWithoutARestart() throws Exception {
-        TestCertificates stranger = TestCertificates.in(directory.resolve("other"));
-        Issued notTaken = stranger.issue("client");
-        Path certificate = Files.copy(notTaken.certificate(), directory.resolve("client.crt"));
-        Path key = Files.copy(notTaken.key(), directory.resolve("client.key"));
+        TestCertificates untrustedCa = TestCertificates.in(directory.resolve("other"));
+        Issued untrusted = untrustedCa.issue("client");
+        Path certificate = Files.copy(untrusted.certificate(), directory.resolve("client.crt"));
+        Path key = Files.copy(untrusted.key(), directory.resolve("client.key"));
         try (Dcs dcs = right.connect(withClient(certificate, key), "n1", CALL)) {
             assertEventuallyRefused(dcs, "consul.cert", "consul.key");
             Files.copy(client.certificate(), certificate, StandardCopyOption.REPLACE_EXISTING);
             Files.copy(client.key(), key, StandardCopyOption.REPLACE_EXISTING);
             // Retry, because a connection that was opened with the old certificate may still be rejected.
-            long end = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
+            long deadline = System.nanoTime() + ConsulServer.WAIT_TIMEOUT.toNanos();
             while (catchThrowable(() -> dcs.readAll("/tls-renewed", CALL)) != null) {
-                assertThat(System.nanoTime()).as("taken up in time").isLessThan(end);
+                assertThat(System.nanoTime())
+                        .as("the renewed certificate is used in time")
+                        .isLessThan(deadline);
                 TimeUnit.MILLISECONDS.sleep(10);
             }
         }

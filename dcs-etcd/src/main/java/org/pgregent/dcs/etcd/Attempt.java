@@ -115,10 +115,10 @@ final class Attempt {
     private static Status statusOf(Throwable failure) {
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
             // An EtcdException without a cause carries no gRPC status, so map its error code.
-            if (cause instanceof EtcdException own && own.getCause() == null) {
+            if (cause instanceof EtcdException etcdError && etcdError.getCause() == null) {
                 Status.Code code =
-                        own.getErrorCode() == ErrorCode.NOT_FOUND ? Status.Code.NOT_FOUND : Status.Code.UNKNOWN;
-                return code.toStatus().withDescription(own.getMessage());
+                        etcdError.getErrorCode() == ErrorCode.NOT_FOUND ? Status.Code.NOT_FOUND : Status.Code.UNKNOWN;
+                return code.toStatus().withDescription(etcdError.getMessage());
             }
         }
         return Status.fromThrowable(failure);

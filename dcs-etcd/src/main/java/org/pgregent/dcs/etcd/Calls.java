@@ -87,8 +87,9 @@ final class Calls {
             while (true) {
                 Connection connection = connector.acquire(deadline);
                 try {
-                    int left = Math.max(1, endpoints.all(deadline).size() - tried.size());
-                    T answer = new Attempt(deadline).run(connection.client(), request, deadline.leftNanos() / left);
+                    int untriedServers = Math.max(1, endpoints.all(deadline).size() - tried.size());
+                    T answer = new Attempt(deadline)
+                            .run(connection.client(), request, deadline.leftNanos() / untriedServers);
                     connector.recordResponse(connection);
                     verifiedServers.add(connection.server());
                     return answer;
@@ -154,7 +155,7 @@ final class Calls {
         }
 
         private void abandonConnection(AttemptFailedException failure, Connection connection) throws DcsException {
-            // Switch servers. Exception: keep the connection to a sole server after a single response timeout.
+            // Switch servers, unless there is only one server and this is its first response timeout in a row.
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
             if (connection.recordFailure() > 1
                     || !slow

@@ -99,10 +99,10 @@ record EtcdSettings(
                 // Keep the TLS files even with protocol http: the SRV record found later may require TLS.
                 return new EtcdSettings(section, key, List.of(), Optional.of(srv), true, login(), tls(true));
             }
-            ServerList place = serverList(key, https);
-            boolean tls = place.hosts.get(0).tls();
-            Optional<Login> login = place.login.isPresent() ? place.login : login();
-            return new EtcdSettings(section, key, place.hosts, Optional.empty(), !proxies, login, tls(tls));
+            ServerList servers = serverList(key, https);
+            boolean tls = servers.hosts.get(0).tls();
+            Optional<Login> login = servers.login.isPresent() ? servers.login : login();
+            return new EtcdSettings(section, key, servers.hosts, Optional.empty(), !proxies, login, tls(tls));
         }
 
         private ServerList serverList(String key, boolean https) throws DcsRefusedException {
@@ -124,7 +124,7 @@ record EtcdSettings(
 
         private List<Endpoint> hosts(String key, boolean https) throws DcsRefusedException {
             List<Endpoint> hosts = new ArrayList<>();
-            // "port" applies only to hosts listed without a port, so Endpoint.parse checks its range when used.
+            // Accept any number here. Endpoint.parse checks the range if a host without a port needs it.
             int port = (int) in.number("port", Integer.MIN_VALUE, Integer.MAX_VALUE, "use a number from 1 to 65535")
                     .orElse(1);
             for (String bare : in.unquotedList(key)) {

@@ -142,7 +142,7 @@ final class KeyWriter {
     private static long revision(Version version) {
         try {
             return Long.parseLong(version.token());
-        } catch (NumberFormatException notOfAnyKey) {
+        } catch (NumberFormatException notARevision) {
             return NEVER;
         }
     }

@@ -14,13 +14,12 @@ import org.pgregent.dcs.spi.Lease;
  * expire early only through clock drift. {@link Lease#slack} allows 500 ppm each for our clock and the server's.
  *
  * <p>Renewals bypass Raft, so an etcd leader that was replaced while frozen may confirm renewals that its successor
- * never sees. A renewal therefore counts only if a linearizable read after it shows the same Raft term, and "lease not
- * found" counts only between two reads with the same term. The proof is in {@code docs/adr/0007-etcd.md}.
+ * never sees. So a renewal is trusted only if a linearizable read after it shows the same Raft term. "Lease not found" is trusted only if the reads before and after it show the same term. See {@code docs/adr/0007-etcd.md}.
  */
 final class Leases {
 
     private final Calls calls;
-    /** The key that a renewal reads to get the Raft term. We have accessed it before, so we have permission. */
+    /** A key that our etcd user is known to have access to. Lease renewals read it to get the current Raft term. */
     private volatile String readableKey = "/";
 
     Leases(Calls calls) {
@@ -49,25 +48,25 @@ final class Leases {
             LeaseGrantResponse granted = calls.call(
                     Calls.Kind.WRITE, "grant a lease of " + seconds + " s", deadline, client -> client.getLeaseClient()
                             .grant(seconds));
-            Duration given = Duration.ofSeconds(granted.getTTL());
-            return new Lease(id(granted.getID()), given, slack(given));
+            Duration grantedTtl = Duration.ofSeconds(granted.getTTL());
+            return new Lease(id(granted.getID()), grantedTtl, slack(grantedTtl));
         } catch (Calls.LeaseGoneException gone) {
             throw new DcsUnavailableException("etcd unexpectedly answered a lease grant with 'lease not found'", gone);
         }
     }
 
     boolean renew(Lease lease, DcsDeadline deadline) throws DcsException {
-        OptionalLong before = OptionalLong.empty();
+        OptionalLong previousTerm = OptionalLong.empty();
         while (true) {
-            OptionalLong renewedIn = keepAlive(lease, deadline);
+            OptionalLong renewalTerm = keepAlive(lease, deadline);
             long term = linearizableTerm(deadline);
-            if (renewedIn.isPresent() && renewedIn.getAsLong() == term) {
+            if (renewalTerm.isPresent() && renewalTerm.getAsLong() == term) {
                 return true;
             }
-            if (renewedIn.isEmpty() && before.isPresent() && before.getAsLong() == term) {
+            if (renewalTerm.isEmpty() && previousTerm.isPresent() && previousTerm.getAsLong() == term) {
                 return false;
             }
-            before = OptionalLong.of(term);
+            previousTerm = OptionalLong.of(term);
         }
     }
 

@@ -89,20 +89,20 @@ final class Watches {
             if (closed) {
                 return;
             }
-            int mine = generation.incrementAndGet();
+            int ownGeneration = generation.incrementAndGet();
             try {
                 Connection used = connector.acquire(DcsDeadline.in(ACQUIRE_TIMEOUT));
                 try {
                     connection = used;
                     watcher = used.client()
                             .getWatchClient()
-                            .watch(KeyWriter.bytes(keys.first()), option(), new Listener(mine, used));
+                            .watch(KeyWriter.bytes(keys.first()), option(), new Listener(ownGeneration, used));
                 } finally {
                     used.release();
                 }
             } catch (DcsException | RuntimeException e) {
                 LOG.debug("Could not open the etcd watch on {}; retrying", keys, e);
-                broken(mine);
+                broken(ownGeneration);
             }
         }
 
@@ -131,15 +131,15 @@ final class Watches {
             }
         }
 
-        private void broken(int which) {
-            if (which == generation.get() && !closed) {
+        private void broken(int expectedGeneration) {
+            if (expectedGeneration == generation.get() && !closed) {
                 hint(generation.incrementAndGet());
                 onThread(this::open, REOPEN_DELAY_MILLIS);
             }
         }
 
-        private void hint(int which) {
-            if (which != generation.get() || closed) {
+        private void hint(int expectedGeneration) {
+            if (expectedGeneration != generation.get() || closed) {
                 return;
             }
             try {
@@ -158,11 +158,11 @@ final class Watches {
 
         private final class Listener implements io.etcd.jetcd.Watch.Listener {
 
-            private final int mine;
+            private final int ownGeneration;
             private final Connection used;
 
-            Listener(int mine, Connection used) {
-                this.mine = mine;
+            Listener(int ownGeneration, Connection used) {
+                this.ownGeneration = ownGeneration;
                 this.used = used;
             }
 
@@ -172,7 +172,7 @@ final class Watches {
                         || response.getEvents().stream()
                                 .anyMatch(event ->
                                         keys.contains(text(event.getKeyValue().getKey())))) {
-                    hint(mine);
+                    hint(ownGeneration);
                 }
             }
 
@@ -183,17 +183,17 @@ final class Watches {
             }
 
             private void ended(Throwable failure) {
-                if (mine == generation.get()
+                if (ownGeneration == generation.get()
                         && failure instanceof EtcdException etcd
                         && etcd.getErrorCode() == ErrorCode.UNAVAILABLE) {
                     connector.switchServer(used);
                 }
-                broken(mine);
+                broken(ownGeneration);
             }
 
             @Override
             public void onCompleted() {
-                onThread(() -> broken(mine), 0);
+                onThread(() -> broken(ownGeneration), 0);
             }
         }
     }

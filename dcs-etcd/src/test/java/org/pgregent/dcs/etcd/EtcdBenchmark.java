@@ -122,7 +122,7 @@ final class EtcdBenchmark {
                     hinted.acquire();
                     long gone = System.nanoTime();
                     System.out.printf(
-                            "  lease of %d ms (alive: %s): hint that it ended %d ms after its renewal; renew says %s%n",
+                            "  lease of %d ms (alive: %s): expiry notified %d ms after its renewal; renew returns %s%n",
                             lease.ttl().toMillis(),
                             alive,
                             TimeUnit.NANOSECONDS.toMillis(gone - before),
@@ -139,10 +139,10 @@ final class EtcdBenchmark {
         for (int round = 0; round < 3; round++) {
             try (Dcs dcs = EtcdTestSupport.connect(cluster.section())) {
                 Lease lease = dcs.grant(TTL, CALL);
-                int leading = cluster.awaitLeader();
-                cluster.kill(leading);
-                System.out.printf("  leading server killed: renewed again after %d ms%n", renewedAfter(dcs, lease));
-                cluster.start(leading);
+                int leader = cluster.awaitLeader();
+                cluster.kill(leader);
+                System.out.printf("  etcd leader killed: renewed again after %d ms%n", renewedAfter(dcs, lease));
+                cluster.start(leader);
                 cluster.awaitServing();
             }
         }
@@ -160,24 +160,24 @@ final class EtcdBenchmark {
      */
     private static void demonstrateFrozenLeaderBug(EtcdServer cluster) throws Exception {
         for (int round = 0; round < 3; round++) {
-            int leading = cluster.awaitLeader();
+            int leader = cluster.awaitLeader();
             try (Dcs dcs = EtcdTestSupport.connect(
-                    Map.of("host", cluster.hosts().get((leading + 1) % 3), "use_proxies", true))) {
+                    Map.of("host", cluster.hosts().get((leader + 1) % 3), "use_proxies", true))) {
                 Lease lease = dcs.grant(Duration.ofSeconds(3), CALL);
-                cluster.freeze(leading);
-                long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(8);
-                while (System.nanoTime() < end) {
+                cluster.freeze(leader);
+                long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(8);
+                while (System.nanoTime() < deadline) {
                     tryRenew(dcs, lease);
                 }
-                cluster.thaw(leading);
-                end = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
+                cluster.thaw(leader);
+                deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
                 boolean alive = true;
-                while (alive && System.nanoTime() < end) {
+                while (alive && System.nanoTime() < deadline) {
                     alive = tryRenew(dcs, lease);
                 }
                 System.out.printf(
-                        "  leading server frozen for 8 s, lease of 3 s renewed all the time: %s after it woke%n",
-                        alive ? "alive" : "ENDED");
+                        "  etcd leader frozen for 8 s, lease of 3 s renewed all the time: %s after it resumed%n",
+                        alive ? "alive" : "REVOKED");
             }
         }
     }

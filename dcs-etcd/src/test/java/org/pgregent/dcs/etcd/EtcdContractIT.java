@@ -32,7 +32,7 @@ class EtcdContractIT extends DcsContract {
             EnumSet<Ability> abilities = EnumSet.allOf(Ability.class);
             // Skip the contract tests for resuming a lease: with etcd, a restarted agent gets a new lease and moves its
             // keys to that lease.
-            abilities.remove(Ability.TAKES_UP_FORMER_LEASE);
+            abilities.remove(Ability.RESUMES_PREVIOUS_LEASE);
             return abilities;
         }
 

@@ -44,8 +44,8 @@ public final class EtcdServer implements AutoCloseable {
             return new Setup(members, Optional.empty(), false, List.of());
         }
 
-        public Setup withTls(TestCertificates authority, boolean wantsClientCertificates) {
-            return new Setup(members, Optional.of(authority), wantsClientCertificates, flags);
+        public Setup withTls(TestCertificates ca, boolean wantsClientCertificates) {
+            return new Setup(members, Optional.of(ca), wantsClientCertificates, flags);
         }
 
         public Setup withFlags(String... more) {
@@ -54,7 +54,7 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     private final Setup setup;
-    private final Path folder;
+    private final Path directory;
     private final List<Integer> clientPorts;
     private final List<Integer> peerPorts;
     private final List<TcpProxy> clientProxies = new ArrayList<>();
@@ -65,9 +65,9 @@ public final class EtcdServer implements AutoCloseable {
     private Optional<String> credentials = Optional.empty();
     private int starts;
 
-    private EtcdServer(Setup setup, Path folder) throws IOException {
+    private EtcdServer(Setup setup, Path directory) throws IOException {
         this.setup = setup;
-        this.folder = folder;
+        this.directory = directory;
         List<Integer> ports = FreePorts.take(2 * setup.members);
         this.clientPorts = ports.subList(0, setup.members);
         this.peerPorts = ports.subList(setup.members, 2 * setup.members);
@@ -123,8 +123,8 @@ public final class EtcdServer implements AutoCloseable {
         return List.copyOf(clientProxies);
     }
 
-    public Path folder() {
-        return folder;
+    public Path workDirectory() {
+        return directory;
     }
 
     public void startAll() throws IOException {
@@ -137,7 +137,7 @@ public final class EtcdServer implements AutoCloseable {
         List<String> command = new ArrayList<>(List.of(
                 "etcd",
                 "--name=m" + member,
-                "--data-dir=" + folder.resolve("m" + member),
+                "--data-dir=" + directory.resolve("m" + member),
                 "--listen-client-urls=" + scheme() + "127.0.0.1:" + clientPorts.get(member),
                 "--advertise-client-urls=" + scheme() + hosts().get(member),
                 "--listen-peer-urls=http://127.0.0.1:" + peerPorts.get(member),
@@ -158,7 +158,7 @@ public final class EtcdServer implements AutoCloseable {
             }
         });
         command.addAll(setup.flags);
-        processes.set(member, Optional.of(ServerProcess.start("m" + member + "-" + ++starts, folder, command)));
+        processes.set(member, Optional.of(ServerProcess.start("m" + member + "-" + ++starts, directory, command)));
     }
 
     private String scheme() {
@@ -221,22 +221,22 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     public int awaitLeader() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
-        while (System.nanoTime() < end) {
-            Optional<Integer> leading = leader();
-            if (leading.isPresent()) {
-                return leading.get();
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
+        while (System.nanoTime() < deadline) {
+            Optional<Integer> leader = leader();
+            if (leader.isPresent()) {
+                return leader.get();
             }
             TimeUnit.MILLISECONDS.sleep(50);
         }
-        throw new IllegalStateException("no server of etcd takes the lead");
+        throw new IllegalStateException("no etcd leader was elected");
     }
 
     /** Waits until the etcd cluster accepts a test write. */
     public void awaitServing() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
         String output = "";
-        while (System.nanoTime() < end) {
+        while (System.nanoTime() < deadline) {
             for (int i = 0; i < setup.members; i++) {
                 output = ctl(i, "put", "/serving", "yes", "--command-timeout=2s");
                 if (output.contains("OK")) {
@@ -276,7 +276,7 @@ public final class EtcdServer implements AutoCloseable {
                 new ArrayList<>(List.of("etcdctl", "--endpoints=" + scheme() + "127.0.0.1:" + clientPorts.get(member)));
         // Raise etcdctl's default timeouts (2 s to connect, 5 s per command).
         command.addAll(List.of("--dial-timeout=30s", "--command-timeout=" + TIMEOUT_SECONDS / 2 + "s"));
-        setup.tls.ifPresent(authority -> command.add("--cacert=" + authority.ca()));
+        setup.tls.ifPresent(ca -> command.add("--cacert=" + ca.ca()));
         ownCertificate.ifPresent(own -> {
             command.add("--cert=" + own.certificate());
             command.add("--key=" + own.key());
@@ -290,7 +290,7 @@ public final class EtcdServer implements AutoCloseable {
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
-            throw new IOException("etcdctl does not end");
+            throw new IOException("etcdctl did not exit");
         }
         return output;
     }
@@ -304,7 +304,7 @@ public final class EtcdServer implements AutoCloseable {
         for (TcpProxy proxy : peerProxies) {
             proxy.close();
         }
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             files.sorted(Comparator.reverseOrder()).forEach(file -> {
                 try {
                     Files.delete(file);

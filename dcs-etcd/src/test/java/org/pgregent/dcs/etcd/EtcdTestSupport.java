@@ -13,7 +13,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 
 /** Helper methods for tests that connect to a real etcd server. */
 final class EtcdTestSupport {
@@ -39,9 +39,9 @@ final class EtcdTestSupport {
 
     /** Polls the condition until it is true. A temporary DCS failure counts as false. */
     static void eventually(String what, Callable<Boolean> condition) throws Exception {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         DcsException last = null;
-        while (System.nanoTime() < end) {
+        while (System.nanoTime() < deadline) {
             try {
                 if (condition.call()) {
                     return;
@@ -53,7 +53,7 @@ final class EtcdTestSupport {
             }
             TimeUnit.MILLISECONDS.sleep(20);
         }
-        throw new WaitRanOut("not within " + WAIT_TIMEOUT + ": " + what, last);
+        throw new WaitTimedOut("not within " + WAIT_TIMEOUT + ": " + what, last);
     }
 
     /**
@@ -61,14 +61,14 @@ final class EtcdTestSupport {
      * out instead.
      */
     static DcsRefusedException awaitRefusal(Dcs dcs) throws Exception {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
-        while (System.nanoTime() < end) {
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        while (System.nanoTime() < deadline) {
             try {
                 dcs.readAll("/refused", CALL);
-                throw new AssertionError("it was not refused");
+                throw new AssertionError("the read was not refused");
             } catch (DcsRefusedException refused) {
                 return refused;
-            } catch (DcsException notFoundOutYet) {
+            } catch (DcsException notYet) {
                 TimeUnit.MILLISECONDS.sleep(20);
             }
         }

@@ -62,8 +62,8 @@ class ServerFailureIT {
     @Test
     void logsEachServerSwitchOnce() throws Exception {
         PrintStream before = System.err;
-        ByteArrayOutputStream said = new ByteArrayOutputStream();
-        System.setErr(new PrintStream(said, true, StandardCharsets.UTF_8));
+        ByteArrayOutputStream stderr = new ByteArrayOutputStream();
+        System.setErr(new PrintStream(stderr, true, StandardCharsets.UTF_8));
         try (Dcs dcs = EtcdTestSupport.connect(startingAt(0))) {
             // Block servers 1 and 2 so that the client starts with server 0, even if a busy machine triggers an etcd
             // election.
@@ -74,12 +74,12 @@ class ServerFailureIT {
             cluster.clientProxy(2).restore();
             cluster.kill(0);
             for (int i = 0; i < 2; i++) {
-                EtcdTestSupport.eventually("read from another", () -> dcs.readAll("/lost", CALL) != null);
+                EtcdTestSupport.eventually("a read from another server", () -> dcs.readAll("/lost", CALL) != null);
             }
         } finally {
             System.setErr(before);
         }
-        List<String> selected = said.toString(StandardCharsets.UTF_8)
+        List<String> selected = stderr.toString(StandardCharsets.UTF_8)
                 .lines()
                 .filter(line -> line.contains("Selected new etcd server "))
                 .map(line -> line.substring(line.lastIndexOf('/') + 1))
@@ -95,15 +95,16 @@ class ServerFailureIT {
 
     @Test
     void theLeaseSurvivesTheLossOfTheEtcdLeader() throws Exception {
-        int leading = cluster.awaitLeader();
+        int leader = cluster.awaitLeader();
         AtomicInteger hints = new AtomicInteger();
-        try (Dcs dcs = EtcdTestSupport.connect(startingAt(leading));
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(leader));
                 Watch watch = dcs.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
             Lease lease = grantLeaseWithKey(dcs);
             int before = hints.get();
-            cluster.kill(leading);
-            EtcdTestSupport.eventually("renewed with the others", () -> dcs.renew(lease, SHORT));
-            EtcdTestSupport.eventually("a hint after the loss", () -> hints.get() > before);
+            cluster.kill(leader);
+            EtcdTestSupport.eventually("a renewal through the remaining servers", () -> dcs.renew(lease, SHORT));
+            EtcdTestSupport.eventually(
+                    "a watch notification after the etcd leader was killed", () -> hints.get() > before);
             EtcdTestSupport.eventually("the holder writes", () -> dcs.put(
                             "/lost/a", new byte[1], Expect.heldBy(lease), Optional.of(lease), CALL)
                     .written());
@@ -118,37 +119,37 @@ class ServerFailureIT {
 
     @Test
     void switchesAwayFromAFrozenServer() throws Exception {
-        int following = (cluster.awaitLeader() + 1) % 3;
+        int follower = (cluster.awaitLeader() + 1) % 3;
         AtomicInteger hints = new AtomicInteger();
-        try (Dcs dcs = EtcdTestSupport.connect(startingAt(following));
+        try (Dcs dcs = EtcdTestSupport.connect(startingAt(follower));
                 Watch watch = dcs.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
             // Block the other two servers, so that the client stays on the server to be frozen even if an etcd election
             // occurs.
-            cluster.clientProxy((following + 1) % 3).drop();
-            cluster.clientProxy((following + 2) % 3).drop();
-            EtcdTestSupport.eventually("a hint on a write", () -> {
+            cluster.clientProxy((follower + 1) % 3).drop();
+            cluster.clientProxy((follower + 2) % 3).drop();
+            EtcdTestSupport.eventually("a watch notification for a write", () -> {
                 EtcdTestSupport.put(dcs, "/lost/a", "x", Expect.anything());
                 return hints.get() > 0;
             });
-            EtcdTestSupport.eventually("a write leaves for the server that stands still", () -> {
-                cluster.thaw(following);
+            EtcdTestSupport.eventually("a write is sent to the frozen server", () -> {
+                cluster.thaw(follower);
                 EtcdTestSupport.put(dcs, "/lost/a", "x", Expect.anything());
-                cluster.freeze(following);
+                cluster.freeze(follower);
                 try {
                     dcs.put("/lost/b", new byte[0], Expect.anything(), Optional.empty(), SHORT);
-                    throw new AssertionError("written by a server that stands still");
-                } catch (DcsIndeterminateException nobodyKnows) {
+                    throw new AssertionError("a frozen server confirmed the write");
+                } catch (DcsIndeterminateException indeterminate) {
                     return true;
                 }
             });
             int before = hints.get();
-            cluster.clientProxy((following + 1) % 3).restore();
-            cluster.clientProxy((following + 2) % 3).restore();
+            cluster.clientProxy((follower + 1) % 3).restore();
+            cluster.clientProxy((follower + 2) % 3).restore();
             EtcdTestSupport.eventually("the next call goes to another server", () -> EtcdTestSupport.put(
                             dcs, "/lost/a", "y", Expect.anything())
                     .written());
             EtcdTestSupport.eventually("the watch has moved, too", () -> hints.get() > before);
-            cluster.thaw(following);
+            cluster.thaw(follower);
             assertThat(watch).isNotNull();
         }
     }
@@ -176,7 +177,7 @@ class ServerFailureIT {
     @Test
     void discoversTheOtherServersFromOneAddress() throws Exception {
         try (Dcs dcs = EtcdTestSupport.connect(Map.of("host", cluster.hosts().get(0)))) {
-            EtcdTestSupport.eventually("the others are known and serve", () -> {
+            EtcdTestSupport.eventually("a read from a discovered server", () -> {
                 dcs.readAll("/lost", CALL);
                 // Give the client time to discover the other servers.
                 TimeUnit.MILLISECONDS.sleep(100);
@@ -209,7 +210,7 @@ class ServerFailureIT {
         try (Dcs dcs = EtcdTestSupport.connect(startingAt(0))) {
             EtcdTestSupport.eventually("a read", () -> dcs.readAll("/lost", CALL) != null);
             cluster.clientProxy(0).halfClose();
-            EtcdTestSupport.eventually("served again", () -> {
+            EtcdTestSupport.eventually("a read after reconnecting", () -> {
                 dcs.readAll("/lost", SHORT);
                 return true;
             });
@@ -228,7 +229,7 @@ class ServerFailureIT {
         try (Dcs watching = EtcdTestSupport.connect(startingAt(0));
                 Dcs writing = EtcdTestSupport.connect(startingAt(1));
                 Watch watch = watching.watch(Set.of("/lost/a"), hints::incrementAndGet)) {
-            EtcdTestSupport.eventually("a hint on a write", () -> {
+            EtcdTestSupport.eventually("a watch notification for a write", () -> {
                 EtcdTestSupport.put(writing, "/lost/a", "x", Expect.anything());
                 return hints.get() > 0;
             });
@@ -236,7 +237,7 @@ class ServerFailureIT {
             cluster.freeze(0);
             try {
                 for (int i = 0; i < 50; i++) {
-                    EtcdTestSupport.eventually("the others serve", () -> {
+                    EtcdTestSupport.eventually("a write through the remaining servers", () -> {
                         last.set(version(EtcdTestSupport.put(writing, "/lost/a", "x", Expect.anything())));
                         return true;
                     });
@@ -246,7 +247,7 @@ class ServerFailureIT {
                 cluster.thaw(0);
             }
             int before = hints.get();
-            EtcdTestSupport.eventually("hints go on", () -> {
+            EtcdTestSupport.eventually("watch notifications resume", () -> {
                 EtcdTestSupport.put(writing, "/lost/a", "y", Expect.anything());
                 return hints.get() > before;
             });
@@ -270,28 +271,29 @@ class ServerFailureIT {
         int last = (deposed + 2) % 3;
         String server = cluster.hosts().get(deposed);
         try (Dcs dcs = EtcdTestSupport.connect(Map.of("host", server, "use_proxies", true));
-                Client bare = Client.builder().endpoints("http://" + server).build()) {
+                Client rawClient =
+                        Client.builder().endpoints("http://" + server).build()) {
             Lease lease = grantLeaseWithKey(dcs);
             // Warm up (open the connection, load classes) before the timing-sensitive part of the test.
-            EtcdTestSupport.eventually("etcd's own renewal", () -> confirms(bare, lease));
+            EtcdTestSupport.eventually("a renewal with the raw etcd client", () -> confirms(rawClient, lease));
 
             cluster.freeze(deposed);
-            EtcdTestSupport.eventually("another has taken the lead", () -> cluster.leaderExcluding(deposed)
+            EtcdTestSupport.eventually("another etcd leader is elected", () -> cluster.leaderExcluding(deposed)
                     .isPresent());
             cluster.partition();
             cluster.freeze(next);
             cluster.freeze(last);
             cluster.thaw(deposed);
-            boolean etcdItselfConfirmed = confirms(bare, lease);
+            boolean etcdItselfConfirmed = confirms(rawClient, lease);
             for (int i = 0; i < 5; i++) {
                 assertThat(confirms(dcs, lease)).isFalse();
             }
-            System.out.println("etcd's replaced server confirmed a renewal by itself: " + etcdItselfConfirmed);
+            System.out.println("The deposed etcd leader confirmed a raw keep-alive: " + etcdItselfConfirmed);
 
             cluster.thaw(next);
             cluster.thaw(last);
             cluster.heal();
-            EtcdTestSupport.eventually("an answer on the lease", () -> {
+            EtcdTestSupport.eventually("a definite renewal result", () -> {
                 boolean renewed = dcs.renew(lease, SHORT);
                 assertThat(dcs.readAll("/lost", CALL).get("/lost/a").isPresent())
                         .isEqualTo(renewed);
@@ -303,7 +305,7 @@ class ServerFailureIT {
     /** Grants a lease that outlasts the test, attaches a key to it and renews it. */
     private static Lease grantLeaseWithKey(Dcs dcs) throws Exception {
         AtomicReference<Lease> lease = new AtomicReference<>();
-        EtcdTestSupport.eventually("a lease with a key on it", () -> {
+        EtcdTestSupport.eventually("a lease with an attached key", () -> {
             lease.set(dcs.grant(Duration.ofSeconds(180), CALL));
             return dcs.put("/lost/a", new byte[0], Expect.anything(), Optional.of(lease.get()), CALL)
                             .written()
@@ -312,10 +314,12 @@ class ServerFailureIT {
         return lease.get();
     }
 
-    private static boolean confirms(Client bare, Lease lease) throws InterruptedException {
+    private static boolean confirms(Client rawClient, Lease lease) throws InterruptedException {
         try {
-            LeaseKeepAliveResponse answer =
-                    bare.getLeaseClient().keepAliveOnce(Leases.number(lease)).get(400, TimeUnit.MILLISECONDS);
+            LeaseKeepAliveResponse answer = rawClient
+                    .getLeaseClient()
+                    .keepAliveOnce(Leases.number(lease))
+                    .get(400, TimeUnit.MILLISECONDS);
             return answer.getTTL() > 0;
         } catch (ExecutionException | TimeoutException e) {
             return false;
@@ -339,8 +343,7 @@ class ServerFailureIT {
         grantLeaseWithKey(dcs);
         dcs.close();
         EtcdTestSupport.eventually(
-                "no thread of etcd's client is left that keeps the process",
-                () -> Thread.getAllStackTraces().keySet().stream()
+                "all non-daemon threads of the etcd client exit", () -> Thread.getAllStackTraces().keySet().stream()
                         .filter(thread -> !thread.isDaemon())
                         .noneMatch(
                                 thread -> thread.getName().matches("(?i).*(netty|vert\\.x|etcd|grpc|globalEvent).*")));

@@ -47,10 +47,10 @@ class SrvIT {
 
     @Test
     void findsTheServersByTheirRecords() throws Exception {
-        int nobody = FreePorts.take();
+        int closedPort = FreePorts.take();
         try (DnsStub dns = new DnsStub(Map.of(
                         "_etcd-client._tcp.example.org",
-                        List.of("20 0 " + nobody + " localhost", "10 0 " + port() + " localhost")));
+                        List.of("20 0 " + closedPort + " localhost", "10 0 " + port() + " localhost")));
                 Dcs dcs = connect(dns, Map.of("srv", "example.org"))) {
             EtcdTestSupport.eventually("a write", () -> EtcdTestSupport.put(dcs, "/srv/a", "1", Expect.anything())
                     .written());

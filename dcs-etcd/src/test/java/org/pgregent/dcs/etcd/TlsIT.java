@@ -104,9 +104,9 @@ class TlsIT {
                 "etcd3.cacert",
                 untrustedCa.ca().toString(),
                 server.hosts().get(0));
-        Map<String, Object> noAuthority = validSection();
-        noAuthority.remove("cacert");
-        assertRefused(noAuthority, "etcd3.cacert", "not set");
+        Map<String, Object> withoutCa = validSection();
+        withoutCa.remove("cacert");
+        assertRefused(withoutCa, "etcd3.cacert", "not set");
     }
 
     @Test
@@ -148,11 +148,11 @@ class TlsIT {
         without.remove("cert");
         without.remove("key");
         assertRefused(without, "etcd3.cert", "not set", "CA that the server trusts");
-        Issued strange = untrustedCa.issue("agent", "DNS:agent");
+        Issued untrusted = untrustedCa.issue("agent", "DNS:agent");
         assertRefused(
-                section(ca.ca(), strange.certificate(), strange.key()),
+                section(ca.ca(), untrusted.certificate(), untrusted.key()),
                 "etcd3.cert",
-                strange.certificate().toString());
+                untrusted.certificate().toString());
     }
 
     @Test
@@ -193,7 +193,7 @@ class TlsIT {
         AtomicInteger hints = new AtomicInteger();
         try (Dcs dcs = EtcdTestSupport.connect(section(ca.ca(), cert, key));
                 Watch watch = dcs.watch(java.util.Set.of("/tls/rotating"), hints::incrementAndGet)) {
-            EtcdTestSupport.eventually("a hint on a write", () -> {
+            EtcdTestSupport.eventually("a watch notification for a write", () -> {
                 EtcdTestSupport.put(dcs, "/tls/rotating", "1", Expect.anything());
                 return hints.get() > 0;
             });
@@ -204,7 +204,7 @@ class TlsIT {
                 Thread.sleep(50);
             }
             copy(untrustedCa.issue("agent", "DNS:agent"), cert, key);
-            EtcdTestSupport.eventually("the strange certificate is noticed", () -> {
+            EtcdTestSupport.eventually("the untrusted certificate is rejected", () -> {
                 try {
                     dcs.readAll("/tls", CALL);
                     return false;
@@ -222,7 +222,7 @@ class TlsIT {
                 }
             });
             int before = hints.get();
-            EtcdTestSupport.eventually("the watch goes on with the new connection", () -> {
+            EtcdTestSupport.eventually("the watch continues on the new connection", () -> {
                 EtcdTestSupport.put(dcs, "/tls/rotating", "2", Expect.anything());
                 return hints.get() > before;
             });

@@ -49,10 +49,9 @@ class TlsTest {
 
     @Test
     void aMismatchedKeyIsRefusedWithItsPath() throws Exception {
-        TestCertificates authority = TestCertificates.in(directory.resolve("authority"));
-        Path key = authority.issue("other").key();
-        assertThatThrownBy(
-                        () -> tls(authority.issue("agent").certificate(), key).read())
+        TestCertificates ca = TestCertificates.in(directory.resolve("authority"));
+        Path key = ca.issue("other").key();
+        assertThatThrownBy(() -> tls(ca.issue("agent").certificate(), key).read())
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContainingAll("etcd3.cert", key.toString(), "does not belong");
     }

@@ -23,9 +23,9 @@ class UnusableServerTest {
     private static HttpServer http(String path, String answer) throws Exception {
         HttpServer server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.createContext("/", exchange -> {
-            boolean there = exchange.getRequestURI().getPath().equals(path);
-            byte[] body = (there ? answer : "no such page").getBytes(java.nio.charset.StandardCharsets.UTF_8);
-            exchange.sendResponseHeaders(there ? 200 : 404, body.length);
+            boolean found = exchange.getRequestURI().getPath().equals(path);
+            byte[] body = (found ? answer : "no such page").getBytes(java.nio.charset.StandardCharsets.UTF_8);
+            exchange.sendResponseHeaders(found ? 200 : 404, body.length);
             exchange.getResponseBody().write(body);
             exchange.close();
         });
@@ -68,7 +68,7 @@ class UnusableServerTest {
                     .isInstanceOf(DcsUnavailableException.class)
                     .hasMessageContainingAll("etcd3.host", "127.0.0.1:" + free, "refused");
             assertThatThrownBy(() -> EtcdTestSupport.put(dcs, "/old/a", "1", org.pgregent.dcs.spi.Expect.anything()))
-                    .as("a write that never left did not happen")
+                    .as("a write that was never sent has definitely failed")
                     .isInstanceOf(DcsUnavailableException.class);
         }
     }

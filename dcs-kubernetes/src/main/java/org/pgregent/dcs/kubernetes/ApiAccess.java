@@ -63,7 +63,7 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         JsonNode all;
         try {
             all = new YAMLMapper().readTree(file.toFile());
-        } catch (JsonProcessingException quotesTheFileWithItsSecrets) {
+        } catch (JsonProcessingException mayContainSecrets) {
             throw new IOException(file + " is not valid YAML");
         }
         JsonNode context = named(

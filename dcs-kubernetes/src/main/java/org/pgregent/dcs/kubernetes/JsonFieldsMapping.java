@@ -15,15 +15,20 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 final class JsonFieldsMapping extends KeyMapping {
 
     private final List<String> fields;
-    private final Set<String> texts;
+    private final Set<String> textFields;
     private final boolean fillsObject;
 
-    /** @param texts the fields that are stored without quotes; the others are stored as JSON */
+    /** @param textFields the fields that are stored without quotes; the others are stored as JSON */
     JsonFieldsMapping(
-            String key, ObjectName object, String name, List<String> fields, Set<String> texts, boolean fillsObject) {
+            String key,
+            ObjectName object,
+            String name,
+            List<String> fields,
+            Set<String> textFields,
+            boolean fillsObject) {
         super(key, object, name);
         this.fields = fields;
-        this.texts = texts;
+        this.textFields = textFields;
         this.fillsObject = fillsObject;
     }
 
@@ -38,7 +43,7 @@ final class JsonFieldsMapping extends KeyMapping {
         for (String field : fields) {
             String text = annotations.get(field);
             if (text != null) {
-                JsonNode json = texts.contains(field) ? value.textNode(text) : ApiClient.parse(text);
+                JsonNode json = textFields.contains(field) ? value.textNode(text) : ApiClient.parse(text);
                 value.set(field, json.isMissingNode() ? value.textNode(text) : json);
             }
         }
@@ -56,7 +61,7 @@ final class JsonFieldsMapping extends KeyMapping {
         fields.stream().filter(json::hasNonNull).forEach(field -> edit.annotations()
                 .put(
                         field,
-                        texts.contains(field)
+                        textFields.contains(field)
                                 ? json.get(field).asText()
                                 : json.get(field).toString()));
     }

@@ -49,8 +49,8 @@ final class KubernetesDcs implements Dcs {
         found.forEach(expiry::recordDeadContainers);
         SortedMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
         for (ApiObject object : found) {
-            for (KeyMapping place : layout.mappings(prefix, object)) {
-                leases.entry(object, place).ifPresent(entry -> entries.put(place.key(), entry));
+            for (KeyMapping mapping : layout.mappings(prefix, object)) {
+                leases.entry(object, mapping).ifPresent(entry -> entries.put(mapping.key(), entry));
             }
         }
         leases.wasRead(began);
@@ -64,70 +64,70 @@ final class KubernetesDcs implements Dcs {
             throw new DcsRefusedException(key + " has " + value.length
                     + " bytes, but Kubernetes annotations hold at most " + ANNOTATION_BYTES + "; shorten it");
         }
-        KeyMapping place = layout.mapping(key);
-        layout.beforeWrite(place, value);
+        KeyMapping mapping = layout.mapping(key);
+        layout.beforeWrite(mapping, value);
         DcsDeadline deadline = DcsDeadline.in(timeout);
         if (lease.isEmpty()) {
-            return write(place, value, expect, Optional.empty(), deadline);
+            return write(mapping, value, expect, Optional.empty(), deadline);
         }
         return leases.oneAtATime(deadline, () -> {
-            if (!place.object().equals(pod.name())) {
+            if (!mapping.object().equals(pod.name())) {
                 // Check the pod's labels first: an agent that other members cannot see must not take the leader key.
                 pod.confirm(objects.get(pod.name(), deadline), layout.labels(layout.prefixOf(key)));
             }
             Optional<OwnLease> own = leases.activeLease(lease.get().id());
-            return own.isEmpty() ? new WriteResult.LeaseGone() : write(place, value, expect, own, deadline);
+            return own.isEmpty() ? new WriteResult.LeaseGone() : write(mapping, value, expect, own, deadline);
         });
     }
 
     private WriteResult write(
-            KeyMapping place, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline)
+            KeyMapping mapping, byte[] value, Expect expect, Optional<OwnLease> lease, DcsDeadline deadline)
             throws DcsException {
         Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
-        ObjectStore.Outcome outcome = objects.update(place, deadline, edit -> {
-            if (!isAsExpected(edit.before(), place, expect)
-                    || expect instanceof Expect.At && isHeldByAnotherPod(edit.before(), place)) {
+        ObjectStore.Outcome outcome = objects.update(mapping, deadline, edit -> {
+            if (!isAsExpected(edit.before(), mapping, expect)
+                    || expect instanceof Expect.At && isHeldByAnotherPod(edit.before(), mapping)) {
                 return false;
             }
-            objects.set(edit, place, value, stamp);
-            lease.ifPresent(own -> own.mayHold(place, value));
+            objects.set(edit, mapping, value, stamp);
+            lease.ifPresent(own -> own.mayHold(mapping, value));
             return true;
         });
         if (outcome.after().isEmpty()) {
-            return new WriteResult.Conflict(version(outcome.before(), place));
+            return new WriteResult.Conflict(version(outcome.before(), mapping));
         }
-        leases.recordAttachment(place, lease, value);
-        return new WriteResult.Written(StoredKey.in(outcome.after().get(), place)
+        leases.recordAttachment(mapping, lease, value);
+        return new WriteResult.Written(StoredKey.in(outcome.after().get(), mapping)
                 .map(StoredKey::version)
                 .orElse(new Version(stamp.version())));
     }
 
     @Override
     public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
-        KeyMapping place = layout.mapping(key);
+        KeyMapping mapping = layout.mapping(key);
         ObjectStore.Outcome outcome =
-                objects.deleteIf(place, DcsDeadline.in(timeout), object -> isAsExpected(object, place, expect));
-        Optional<Version> last = version(outcome.before(), place);
-        if (outcome.after().isEmpty() && !isAsExpected(outcome.before(), place, expect)) {
+                objects.deleteIf(mapping, DcsDeadline.in(timeout), object -> isAsExpected(object, mapping, expect));
+        Optional<Version> last = version(outcome.before(), mapping);
+        if (outcome.after().isEmpty() && !isAsExpected(outcome.before(), mapping, expect)) {
             return new WriteResult.Conflict(last);
         }
-        leases.recordAttachment(place, Optional.empty(), new byte[0]);
+        leases.recordAttachment(mapping, Optional.empty(), new byte[0]);
         return new WriteResult.Written(last.orElse(new Version("absent")));
     }
 
-    private boolean isHeldByAnotherPod(ApiObject object, KeyMapping place) {
-        return StoredKey.in(object, place)
+    private boolean isHeldByAnotherPod(ApiObject object, KeyMapping mapping) {
+        return StoredKey.in(object, mapping)
                 .flatMap(StoredKey::term)
                 .filter(term -> !pod.origin().mayTakeOver(term.origin()))
                 .isPresent();
     }
 
-    private Optional<Version> version(ApiObject object, KeyMapping place) {
-        return leases.entry(object, place).map(DcsSnapshot.Entry::version);
+    private Optional<Version> version(ApiObject object, KeyMapping mapping) {
+        return leases.entry(object, mapping).map(DcsSnapshot.Entry::version);
     }
 
-    private boolean isAsExpected(ApiObject object, KeyMapping place, Expect expect) {
-        Optional<DcsSnapshot.Entry> entry = leases.entry(object, place);
+    private boolean isAsExpected(ApiObject object, KeyMapping mapping, Expect expect) {
+        Optional<DcsSnapshot.Entry> entry = leases.entry(object, mapping);
         if (expect instanceof Expect.At at) {
             return entry.map(DcsSnapshot.Entry::version).equals(Optional.of(at.version()));
         } else if (expect instanceof Expect.HeldBy held) {
@@ -157,14 +157,14 @@ final class KubernetesDcs implements Dcs {
 
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
-        List<ObjectWatch> made = keys.stream()
+        List<ObjectWatch> created = keys.stream()
                 .map(layout::prefixOf)
                 .distinct()
                 .map(prefix -> new ObjectWatch(api, layout, expiry, prefix, keys, hint))
                 .toList();
-        watches.addAll(made);
-        made.forEach(watch -> watch.start(ttl));
-        return () -> made.forEach(watch -> {
+        watches.addAll(created);
+        created.forEach(watch -> watch.start(ttl));
+        return () -> created.forEach(watch -> {
             watch.close();
             watches.remove(watch);
         });

@@ -50,9 +50,9 @@ record KubernetesSettings(
             "use_endpoints", false,
             "bypass_api_service", false);
 
-    private static final String WORD = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?";
-    private static final String LABEL_NAME = "([-a-z0-9.]{1,253}/)?" + WORD;
-    private static final String WORD_REMEDY =
+    private static final String LABEL_VALUE = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?";
+    private static final String LABEL_NAME = "([-a-z0-9.]{1,253}/)?" + LABEL_VALUE;
+    private static final String LABEL_REMEDY =
             "use at most 63 letters, digits, '-', '_' or '.', with a letter or digit at both ends";
 
     static KubernetesSettings parse(Map<String, Object> section) throws DcsRefusedException {
@@ -69,9 +69,9 @@ record KubernetesSettings(
                     word("scope_label", LABEL_NAME),
                     word("role_label", LABEL_NAME),
                     in.text("tmp_role_label").map(given -> word("tmp_role_label", LABEL_NAME)),
-                    word("leader_label_value", WORD),
-                    word("follower_label_value", WORD),
-                    word("standby_leader_label_value", WORD));
+                    word("leader_label_value", LABEL_VALUE),
+                    word("follower_label_value", LABEL_VALUE),
+                    word("standby_leader_label_value", LABEL_VALUE));
             boolean useEndpoints = in.flag("use_endpoints");
             Optional<String> podIp = in.text("pod_ip").filter(ip -> useEndpoints);
             podIp.ifPresent(ip -> fits(
@@ -80,7 +80,7 @@ record KubernetesSettings(
                     "(?!127\\.|::1$)([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)",
                     "write the pod's IP address; Endpoints accept neither host names nor loopback addresses"));
             return new KubernetesSettings(
-                    word("namespace", WORD),
+                    word("namespace", LABEL_VALUE),
                     labels,
                     useEndpoints,
                     podIp,
@@ -100,8 +100,8 @@ record KubernetesSettings(
             } else {
                 problem(key, given, "write a map such as {application: patroni}");
             }
-            labels.forEach(
-                    (name, value) -> fits(key, name + "=" + value, LABEL_NAME + "=(" + WORD + ")?", WORD_REMEDY));
+            labels.forEach((name, value) ->
+                    fits(key, name + "=" + value, LABEL_NAME + "=(" + LABEL_VALUE + ")?", LABEL_REMEDY));
             return labels;
         }
 
@@ -140,7 +140,7 @@ record KubernetesSettings(
 
         private String word(String key, String pattern) {
             String text = in.text(key).orElseThrow();
-            fits(key, text, pattern, WORD_REMEDY);
+            fits(key, text, pattern, LABEL_REMEDY);
             return text;
         }
 

@@ -27,7 +27,7 @@ interface Layout {
     default void onObjectState(ApiObject object) {}
 
     /** Called before this process tries to write a value, whether or not the write then succeeds. */
-    default void beforeWrite(KeyMapping place, byte[] value) {}
+    default void beforeWrite(KeyMapping mapping, byte[] value) {}
 
     /** Adds the labels and other metadata that the object needs in addition to its keys. */
     default void complete(String prefix, Edit edit) throws DcsRefusedException {

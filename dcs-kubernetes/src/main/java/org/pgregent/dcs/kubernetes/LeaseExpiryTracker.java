@@ -16,13 +16,13 @@ final class LeaseExpiryTracker {
 
     private record Sighting(String key, Stamp.Term term) {}
 
-    private final Map<Sighting, Long> ends = new LinkedHashMap<>(16, 0.75f, true);
+    private final Map<Sighting, Long> expiryNanos = new LinkedHashMap<>(16, 0.75f, true);
     private final Set<String> deadContainers = new LinkedHashSet<>();
 
     /** Returns the local time at which a lease expires: one ttl after this process first saw the given renewal. */
     synchronized long expiresAt(String key, Stamp.Term term) {
-        trim(ends.keySet());
-        return ends.computeIfAbsent(
+        trim(expiryNanos.keySet());
+        return expiryNanos.computeIfAbsent(
                 new Sighting(key, term), first -> System.nanoTime() + term.ttl().toNanos());
     }
 
@@ -32,8 +32,8 @@ final class LeaseExpiryTracker {
         return deadContainers.addAll(OwnPod.deadContainers(pod));
     }
 
-    synchronized boolean isExpired(String key, Stamp.Term term, long askedNanos) {
-        return askedNanos - expiresAt(key, term) >= 0 || isDead(term);
+    synchronized boolean isExpired(String key, Stamp.Term term, long requestedNanos) {
+        return requestedNanos - expiresAt(key, term) >= 0 || isDead(term);
     }
 
     synchronized boolean isDead(Stamp.Term term) {

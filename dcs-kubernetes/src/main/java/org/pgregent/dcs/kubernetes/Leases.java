@@ -34,13 +34,12 @@ final class Leases {
     private final ReentrantLock lock = new ReentrantLock();
 
     /**
-     * The keys that a renewal of our lease found deleted, each with the time when it noticed. {@link #renew} throws
-     * until the caller has read the DCS again after that time, so that the caller cannot overlook the lost key.
+     * The keys that were deleted while attached to our lease, with the time when a renewal noticed. {@link #renew} throws until the caller has read the DCS again after that time, so that the caller cannot overlook the lost key.
      */
     private final Map<String, Long> unseenLosses = new ConcurrentHashMap<>();
 
-    /** The last renewal of each key that was reported as expired, so that a grace period cannot revive the key. */
-    private final Map<String, Stamp.Term> gone = new ConcurrentHashMap<>();
+    /** The last renewal of each key already reported as expired. {@link #isInGracePeriod} never revives these. */
+    private final Map<String, Stamp.Term> reportedExpired = new ConcurrentHashMap<>();
 
     Leases(ObjectStore objects, OwnPod pod, LeaseExpiryTracker expiry) {
         this.objects = objects;
@@ -69,8 +68,8 @@ final class Leases {
     }
 
     /** Returns the DCS entry for a key, or empty if the key is missing or its lease has expired. */
-    Optional<DcsSnapshot.Entry> entry(ApiObject object, KeyMapping place) {
-        return StoredKey.in(object, place).flatMap(key -> {
+    Optional<DcsSnapshot.Entry> entry(ApiObject object, KeyMapping mapping) {
+        return StoredKey.in(object, mapping).flatMap(key -> {
             Optional<String> lease = key.term().flatMap(term -> leaseOf(key, term, object.requestedNanos()));
             return key.term().isEmpty() || lease.isPresent() || isInGracePeriod(key)
                     ? Optional.of(key.on(lease))
@@ -86,16 +85,16 @@ final class Leases {
     private boolean isInGracePeriod(StoredKey key) {
         Stamp.Term term = key.term().orElseThrow();
         if (!key.mapping().isInPod() || expiry.isDead(term) || !objects.hasFailedWithin(term.ttl())) {
-            gone.put(key.mapping().key(), term);
+            reportedExpired.put(key.mapping().key(), term);
         }
-        return !term.equals(gone.get(key.mapping().key()));
+        return !term.equals(reportedExpired.get(key.mapping().key()));
     }
 
     void wasRead(long beganNanos) {
         unseenLosses.values().removeIf(at -> beganNanos - at > 0);
     }
 
-    private Optional<String> leaseOf(StoredKey key, Stamp.Term term, long askedNanos) {
+    private Optional<String> leaseOf(StoredKey key, Stamp.Term term, long requestedNanos) {
         for (OwnLease lease : own.values()) {
             if (!lease.isExpired() && lease.wasEditedExternally(key)) {
                 return Optional.of(lease.lease().id());
@@ -109,7 +108,7 @@ final class Leases {
             }
             id += "-not-renewed";
         }
-        return expiry.isExpired(key.mapping().key(), term, askedNanos) ? Optional.empty() : Optional.of(id);
+        return expiry.isExpired(key.mapping().key(), term, requestedNanos) ? Optional.empty() : Optional.of(id);
     }
 
     /** Grants a lease. The ttl is rounded up to whole seconds, because Patroni parses it as an integer. */
@@ -125,30 +124,30 @@ final class Leases {
         return lease;
     }
 
-    boolean renew(Lease asked, DcsDeadline deadline) throws DcsException {
+    boolean renew(Lease requested, DcsDeadline deadline) throws DcsException {
         long began = System.nanoTime();
-        OwnLease lease = activeLease(asked.id()).orElse(null);
+        OwnLease lease = activeLease(requested.id()).orElse(null);
         if (lease == null) {
-            // The lease has expired. Read the pod first, to throw instead if the API server is unreachable.
+            // The lease has expired. This read only makes the call throw if the API server is unreachable.
             objects.get(pod.name(), deadline);
             return false;
         }
         lease.beginRenewal();
         boolean confirmed = false;
         for (OwnLease.Held held : lease.keys()) {
-            if (confirmed && held.place().isInPod()) {
+            if (confirmed && held.mapping().isInPod()) {
                 writeAgainIfPossible(lease, held, deadline);
                 continue;
             }
             ObjectStore.Outcome outcome = writeAgain(lease, held, deadline);
             confirmed |= outcome.after().isPresent();
-            if (outcome.after().isEmpty() && held.sure() && !held.place().isInPod()) {
-                if (StoredKey.in(outcome.before(), held.place()).isPresent()) {
+            if (outcome.after().isEmpty() && held.sure() && !held.mapping().isInPod()) {
+                if (StoredKey.in(outcome.before(), held.mapping()).isPresent()) {
                     // Another process has taken over the key because it saw our lease as expired, so give the lease up.
-                    lease.end();
+                    lease.terminate();
                     return false;
                 }
-                unseenLosses.put(held.place().key(), System.nanoTime());
+                unseenLosses.put(held.mapping().key(), System.nanoTime());
             }
         }
         if (!unseenLosses.isEmpty()) {
@@ -171,10 +170,10 @@ final class Leases {
             writeAgain(lease, held, DcsDeadline.in(Duration.ofNanos(deadline.leftNanos() / 4)));
         } catch (DcsException e) {
             // Detach the member key from the lease. The caller sees that in its next read and writes the key again.
-            lease.forget(held.place());
+            lease.forget(held.mapping());
             LOG.warn(
                     "Could not renew the member key {}; it will be written again: {}",
-                    held.place().key(),
+                    held.mapping().key(),
                     e.getMessage());
         }
     }
@@ -182,12 +181,12 @@ final class Leases {
     private ObjectStore.Outcome writeAgain(OwnLease lease, OwnLease.Held held, DcsDeadline deadline)
             throws DcsException {
         ObjectStore.Change renewal = edit -> {
-            Optional<StoredKey> key = StoredKey.in(edit.before(), held.place())
+            Optional<StoredKey> key = StoredKey.in(edit.before(), held.mapping())
                     .filter(now -> now.isOn(lease.lease()) || lease.wasEditedExternally(now));
             if (key.isPresent()) {
                 objects.set(
                         edit,
-                        held.place(),
+                        held.mapping(),
                         key.get().value(),
                         new Stamp(key.get().version().token(), Optional.of(lease.term())));
             }
@@ -195,37 +194,37 @@ final class Leases {
         };
         ObjectStore.Outcome outcome;
         try {
-            outcome = objects.update(held.place(), deadline, renewal);
+            outcome = objects.update(held.mapping(), deadline, renewal);
         } catch (DcsIndeterminateException unknown) {
             if (deadline.leftNanos() < deadline.timeout().toNanos() / 4
                     || Thread.currentThread().isInterrupted()) {
                 throw unknown;
             }
             // The outcome of the renewal is unknown, so repeat it; renewing a key twice is harmless.
-            outcome = objects.update(held.place(), deadline, renewal);
+            outcome = objects.update(held.mapping(), deadline, renewal);
         }
         if (outcome.after().isEmpty()) {
-            lease.forget(held.place());
+            lease.forget(held.mapping());
         }
         return outcome;
     }
 
     /** Records which lease the key is attached to, if any, after this process has written or deleted it. */
-    void recordAttachment(KeyMapping place, Optional<OwnLease> to, byte[] value) {
-        to.ifPresent(lease -> lease.holds(place, value));
-        own.values().stream().filter(lease -> !to.equals(Optional.of(lease))).forEach(lease -> lease.forget(place));
+    void recordAttachment(KeyMapping mapping, Optional<OwnLease> to, byte[] value) {
+        to.ifPresent(lease -> lease.holds(mapping, value));
+        own.values().stream().filter(lease -> !to.equals(Optional.of(lease))).forEach(lease -> lease.forget(mapping));
     }
 
-    boolean revoke(Lease asked, DcsDeadline deadline) throws DcsException {
-        OwnLease lease = own.get(asked.id());
+    boolean revoke(Lease requested, DcsDeadline deadline) throws DcsException {
+        OwnLease lease = own.get(requested.id());
         if (lease != null) {
-            lease.end();
+            lease.terminate();
             for (OwnLease.Held held : lease.keys()) {
-                objects.deleteIf(held.place(), deadline, object -> StoredKey.in(object, held.place())
-                        .filter(key -> key.isOn(asked))
+                objects.deleteIf(held.mapping(), deadline, object -> StoredKey.in(object, held.mapping())
+                        .filter(key -> key.isOn(requested))
                         .isPresent());
             }
         }
-        return own.remove(asked.id()) != null;
+        return own.remove(requested.id()) != null;
     }
 }

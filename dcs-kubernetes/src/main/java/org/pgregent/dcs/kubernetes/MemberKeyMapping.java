@@ -54,9 +54,9 @@ final class MemberKeyMapping extends KeyMapping {
         return field(member, "role").equals("demoted");
     }
 
-    private void label(Edit edit, String configured, String usual) {
+    private void label(Edit edit, String configured, String defaultValue) {
         edit.labels().put(names.role(), configured);
-        names.temporaryRole().ifPresent(name -> edit.labels().put(name, usual));
+        names.temporaryRole().ifPresent(name -> edit.labels().put(name, defaultValue));
     }
 
     private static String field(byte[] value, String name) {

@@ -56,21 +56,21 @@ final class ObjectStore {
         return remember(api.get(name, deadline));
     }
 
-    Outcome update(KeyMapping place, DcsDeadline deadline, Change change) throws DcsException {
-        Optional<ApiObject> guess = remembered(place.object());
+    Outcome update(KeyMapping mapping, DcsDeadline deadline, Change change) throws DcsException {
+        Optional<ApiObject> cached = remembered(mapping.object());
         while (true) {
-            Edit edit = Edit.of(guess.isPresent() ? guess.get() : get(place.object(), deadline));
+            Edit edit = Edit.of(cached.isPresent() ? cached.get() : get(mapping.object(), deadline));
             if (change.apply(edit)) {
-                layout.complete(layout.prefixOf(place.key()), edit);
+                layout.complete(layout.prefixOf(mapping.key()), edit);
                 Optional<ApiObject> after = write(edit, deadline);
                 if (after.isPresent()) {
                     return new Outcome(edit.before(), after);
                 }
-            } else if (guess.isEmpty()) {
-                restoreLabels(edit.before(), place, deadline);
+            } else if (cached.isEmpty()) {
+                restoreLabels(edit.before(), mapping, deadline);
                 return new Outcome(edit.before(), Optional.empty());
             }
-            guess = Optional.empty();
+            cached = Optional.empty();
         }
     }
 
@@ -102,33 +102,33 @@ final class ObjectStore {
      * Restores the cluster's labels on an object that has lost them. Reads select by label, so the object's keys would
      * appear to be absent, while every attempt to create them would fail with a conflict.
      */
-    private void restoreLabels(ApiObject object, KeyMapping place, DcsDeadline deadline) throws DcsException {
-        if (object.exists() && !place.isInPod()) {
+    private void restoreLabels(ApiObject object, KeyMapping mapping, DcsDeadline deadline) throws DcsException {
+        if (object.exists() && !mapping.isInPod()) {
             Edit edit = Edit.of(object);
-            layout.complete(layout.prefixOf(place.key()), edit);
+            layout.complete(layout.prefixOf(mapping.key()), edit);
             if (!edit.labels().equals(object.labels())) {
                 write(edit, deadline);
             }
         }
     }
 
-    void set(Edit edit, KeyMapping place, byte[] value, Stamp stamp) throws DcsException {
-        if (place.object().equals(pod.name())) {
-            pod.confirm(edit.before(), layout.labels(layout.prefixOf(place.key())));
+    void set(Edit edit, KeyMapping mapping, byte[] value, Stamp stamp) throws DcsException {
+        if (mapping.object().equals(pod.name())) {
+            pod.confirm(edit.before(), layout.labels(layout.prefixOf(mapping.key())));
         }
-        place.write(edit, value, stamp.term().map(Stamp.Term::ttl));
-        if (place.read(edit.annotations()).isPresent()) {
-            stamp.write(place, edit.annotations());
+        mapping.write(edit, value, stamp.term().map(Stamp.Term::ttl));
+        if (mapping.read(edit.annotations()).isPresent()) {
+            stamp.write(mapping, edit.annotations());
         } else {
-            edit.annotations().remove(place.stampName());
+            edit.annotations().remove(mapping.stampName());
         }
     }
 
-    Outcome deleteIf(KeyMapping place, DcsDeadline deadline, Predicate<ApiObject> condition) throws DcsException {
-        return update(place, deadline, edit -> {
-            place.delete(edit);
-            edit.annotations().remove(place.stampName());
-            return StoredKey.in(edit.before(), place).isPresent() && condition.test(edit.before());
+    Outcome deleteIf(KeyMapping mapping, DcsDeadline deadline, Predicate<ApiObject> condition) throws DcsException {
+        return update(mapping, deadline, edit -> {
+            mapping.delete(edit);
+            edit.annotations().remove(mapping.stampName());
+            return StoredKey.in(edit.before(), mapping).isPresent() && condition.test(edit.before());
         });
     }
 

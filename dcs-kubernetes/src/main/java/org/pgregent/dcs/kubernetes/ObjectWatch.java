@@ -21,7 +21,7 @@ import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Notifies the listener when a key changes or expires or an agent's container crashes, but not on renewals. */
+/** Notifies the listener of changed or expired keys and of crashed agent containers. Ignores lease renewals. */
 final class ObjectWatch implements Watch {
 
     private static final Logger LOG = LoggerFactory.getLogger(ObjectWatch.class);
@@ -66,16 +66,16 @@ final class ObjectWatch implements Watch {
 
     private void follow(ObjectName.Resource resource, long seconds) {
         AtomicReference<String> from = new AtomicReference<>("");
-        List<Edit> companions = layout.auxiliaryObjects(prefix);
+        List<Edit> auxiliaryObjects = layout.auxiliaryObjects(prefix);
         while (!threads.isShutdown()) {
             DcsDeadline next = DcsDeadline.in(Duration.ofSeconds(1));
             try {
                 if (resource == layout.resource()) {
                     api.findServers(DcsDeadline.in(REQUEST_TIMEOUT));
-                    for (Edit companion : companions) {
-                        api.tryCreate(companion, DcsDeadline.in(REQUEST_TIMEOUT));
+                    for (Edit auxiliary : auxiliaryObjects) {
+                        api.tryCreate(auxiliary, DcsDeadline.in(REQUEST_TIMEOUT));
                     }
-                    companions = List.of();
+                    auxiliaryObjects = List.of();
                 }
                 api.watch(
                         resource,
@@ -116,30 +116,30 @@ final class ObjectWatch implements Watch {
     }
 
     private synchronized void changed(ApiObject object, boolean exists) {
-        boolean news = expiry.recordDeadContainers(object);
-        List<KeyMapping> places = layout.mappings(prefix, object);
-        for (KeyMapping place : places) {
-            Optional<StoredKey> key = StoredKey.in(object, place).filter(stored -> exists);
-            Optional.ofNullable(expiryTimers.remove(place.key())).ifPresent(alarm -> alarm.cancel(false));
+        boolean shouldNotify = expiry.recordDeadContainers(object);
+        List<KeyMapping> mappings = layout.mappings(prefix, object);
+        for (KeyMapping mapping : mappings) {
+            Optional<StoredKey> key = StoredKey.in(object, mapping).filter(stored -> exists);
+            Optional.ofNullable(expiryTimers.remove(mapping.key())).ifPresent(timer -> timer.cancel(false));
             key.flatMap(StoredKey::term)
                     .ifPresent(term -> expiryTimers.put(
-                            place.key(),
+                            mapping.key(),
                             threads.schedule(
                                     this::notifyListener,
-                                    expiry.expiresAt(place.key(), term) - System.nanoTime(),
+                                    expiry.expiresAt(mapping.key(), term) - System.nanoTime(),
                                     TimeUnit.NANOSECONDS)));
-            if (keys.contains(place.key())) {
+            if (keys.contains(mapping.key())) {
                 String state = key.map(stored -> stored.stamped()
                                 ? stored.version().token()
                                 : "=" + new String(stored.value(), StandardCharsets.UTF_8))
                         .orElse("");
-                news |= !state.equals(states.put(place.key(), state));
+                shouldNotify |= !state.equals(states.put(mapping.key(), state));
             }
         }
-        if (news) {
+        if (shouldNotify) {
             notifyListener();
         }
-        if (exists && !places.isEmpty()) {
+        if (exists && !mappings.isEmpty()) {
             threads.execute(() -> complete(object));
         }
     }

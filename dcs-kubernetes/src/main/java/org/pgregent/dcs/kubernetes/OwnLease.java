@@ -14,15 +14,15 @@ import org.pgregent.dcs.spi.Lease;
 final class OwnLease {
 
     /** A key attached to this lease; {@code sure} is false while the outcome of its write is unknown. */
-    record Held(KeyMapping place, byte[] value, boolean sure) {}
+    record Held(KeyMapping mapping, byte[] value, boolean sure) {}
 
     private final Lease lease;
     private final Stamp.Origin origin;
     private final Map<String, Held> keys = new TreeMap<>();
-    private long tried;
-    private long confirmed;
+    private long attemptedRenewal;
+    private long confirmedRenewal;
     private long sinceNanos;
-    private boolean ended;
+    private boolean terminated;
 
     OwnLease(Lease lease, Stamp.Origin origin, long sinceNanos) {
         this.lease = lease;
@@ -35,39 +35,39 @@ final class OwnLease {
     }
 
     synchronized boolean isExpired() {
-        return ended || System.nanoTime() - sinceNanos >= lease.ttl().toNanos();
+        return terminated || System.nanoTime() - sinceNanos >= lease.ttl().toNanos();
     }
 
-    synchronized void end() {
-        ended = true;
+    synchronized void terminate() {
+        terminated = true;
     }
 
     synchronized Stamp.Term term() {
-        return new Stamp.Term(lease.id(), lease.ttl(), tried, origin);
+        return new Stamp.Term(lease.id(), lease.ttl(), attemptedRenewal, origin);
     }
 
     synchronized void beginRenewal() {
-        tried++;
+        attemptedRenewal++;
     }
 
     synchronized void confirmRenewal(long beganNanos) {
-        confirmed = tried;
+        confirmedRenewal = attemptedRenewal;
         sinceNanos = beganNanos;
     }
 
     /** Returns the keys attached to this lease. Keys stored in pods come last. */
     synchronized List<Held> keys() {
         return keys.values().stream()
-                .sorted(Comparator.comparing(held -> held.place().isInPod()))
+                .sorted(Comparator.comparing(held -> held.mapping().isInPod()))
                 .toList();
     }
 
-    synchronized void mayHold(KeyMapping place, byte[] value) {
-        keys.putIfAbsent(place.key(), new Held(place, value, false));
+    synchronized void mayHold(KeyMapping mapping, byte[] value) {
+        keys.putIfAbsent(mapping.key(), new Held(mapping, value, false));
     }
 
-    synchronized void holds(KeyMapping place, byte[] value) {
-        keys.put(place.key(), new Held(place, value, true));
+    synchronized void holds(KeyMapping mapping, byte[] value) {
+        keys.put(mapping.key(), new Held(mapping, value, true));
     }
 
     /**
@@ -79,8 +79,8 @@ final class OwnLease {
         return !key.stamped() && held != null && held.sure() && Arrays.equals(held.value(), key.value());
     }
 
-    synchronized void forget(KeyMapping place) {
-        keys.remove(place.key());
+    synchronized void forget(KeyMapping mapping) {
+        keys.remove(mapping.key());
     }
 
     /**
@@ -90,7 +90,7 @@ final class OwnLease {
      */
     synchronized boolean covers(StoredKey key) {
         boolean covered = keys.containsKey(key.mapping().key())
-                && (key.mapping().isInPod() || key.term().orElseThrow().renewal() >= confirmed);
+                && (key.mapping().isInPod() || key.term().orElseThrow().renewal() >= confirmedRenewal);
         if (covered) {
             holds(key.mapping(), key.value());
         }

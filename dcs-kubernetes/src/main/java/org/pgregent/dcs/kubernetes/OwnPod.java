@@ -71,13 +71,16 @@ final class OwnPod {
                     + ", so the other members do not see it; add the labels " + labels);
         }
         // With a shared PID namespace, the exit of this container does not prove that PostgreSQL has stopped.
-        boolean alone = !pod.json().at("/spec/shareProcessNamespace").asBoolean()
+        boolean ownPidNamespace = !pod.json().at("/spec/shareProcessNamespace").asBoolean()
                 && !pod.json().at("/spec/hostPID").asBoolean();
         if (!known.exists()) {
             origin = new Stamp.Origin(
                     pod.uid(),
                     volume(),
-                    terminationLog.filter(log -> alone).map(OwnPod::markIn).orElse(""));
+                    terminationLog
+                            .filter(log -> ownPidNamespace)
+                            .map(OwnPod::markIn)
+                            .orElse(""));
         }
         known = pod;
     }
@@ -109,9 +112,9 @@ final class OwnPod {
 
     private static String markIn(Path log) {
         try {
-            String fresh = Stamp.random();
-            Files.writeString(log, MARK_PREFIX + fresh + "\n", StandardOpenOption.APPEND);
-            return fresh;
+            String id = Stamp.random();
+            Files.writeString(log, MARK_PREFIX + id + "\n", StandardOpenOption.APPEND);
+            return id;
         } catch (IOException e) {
             LOG.info(
                     "Cannot write {} ({}); if this container is killed, failover has to wait until ttl expires",
@@ -127,8 +130,9 @@ final class OwnPod {
      */
     static List<String> deadContainers(ApiObject pod) {
         return pod.json().at("/status/containerStatuses").findValues("terminated").stream()
-                .filter(end -> end.path("exitCode").asInt() != 0)
-                .flatMap(end -> MARK.matcher(end.path("message").asText()).results())
+                .filter(termination -> termination.path("exitCode").asInt() != 0)
+                .flatMap(termination ->
+                        MARK.matcher(termination.path("message").asText()).results())
                 .map(found -> found.group(1))
                 .toList();
     }

@@ -73,7 +73,7 @@ final class PatroniLayout implements Layout {
             return member(prefix, key.substring(key.lastIndexOf('/') + 1));
         }
         return fixed(prefix)
-                .filter(place -> place.key().equals(key))
+                .filter(mapping -> mapping.key().equals(key))
                 .findFirst()
                 .orElseThrow(() -> new DcsRefusedException("no Kubernetes annotation is defined for the key " + key));
     }
@@ -83,7 +83,7 @@ final class PatroniLayout implements Layout {
         return object.name().resource() == ObjectName.Resource.PODS
                 ? List.of(member(prefix, object.name().name()))
                 : fixed(prefix)
-                        .filter(place -> place.object().equals(object.name()))
+                        .filter(mapping -> mapping.object().equals(object.name()))
                         .toList();
     }
 
@@ -136,8 +136,8 @@ final class PatroniLayout implements Layout {
     }
 
     @Override
-    public void beforeWrite(KeyMapping place, byte[] value) {
-        if (place.object().equals(pod.name())) {
+    public void beforeWrite(KeyMapping mapping, byte[] value) {
+        if (mapping.object().equals(pod.name())) {
             demoted = MemberKeyMapping.isDemoted(value);
         }
     }
@@ -156,18 +156,15 @@ final class PatroniLayout implements Layout {
         if (name.resource() == ObjectName.Resource.ENDPOINTS && !name.equals(lock(prefix))) {
             edit.annotations().putIfAbsent(KEEP_ENDPOINTS_ANNOTATION, "{}");
         }
-        if (settings.useEndpoints() && name.equals(lock(prefix)) && isLastPosition(edit)) {
+        if (settings.useEndpoints() && name.equals(lock(prefix)) && publishesFinalLsn(edit)) {
             edit.fields().putNull("subsets");
         }
     }
 
     /**
-     * Returns whether this write publishes the final LSN of a demoted leader, which releases the leader key next. The
-     * caller then removes the leader's address from the Endpoints in this write already, so that the release causes no
-     * second kube-proxy update: after two updates, kube-proxy waits a second before it routes to the new leader. If
-     * this node remains the leader after all, its next lease renewal restores the address.
+     * Returns whether this write publishes the final LSN of a demoted leader. If so, the same write also removes the leader's address from the Endpoints. Otherwise the following release of the leader key would cause a second kube-proxy update, and after two updates kube-proxy waits a second before it routes to the new leader. If this node remains the leader after all, its next lease renewal restores the address.
      */
-    private boolean isLastPosition(Edit edit) {
+    private boolean publishesFinalLsn(Edit edit) {
         Map<String, String> before = edit.before().annotations();
         return demoted
                 && pod.name().name().equals(before.get(LeaderKeyMapping.HOLDER))

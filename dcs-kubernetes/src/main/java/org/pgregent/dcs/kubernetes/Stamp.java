@@ -29,8 +29,7 @@ record Stamp(String version, Optional<Term> term) {
         static final Origin UNKNOWN = new Origin("", "", "");
 
         /**
-         * Returns whether this agent may take over a key from the agent {@code former}. It may if that agent is
-         * unknown, or used the same pod UID or state directory and so must have exited. An equal pod name is not
+         * Returns whether this agent may take over a key from the agent {@code former}. It may if that agent is unknown, or had the same pod UID or state directory, which proves it has exited. An equal pod name is not
          * enough, because the agent in a replaced pod may still be running.
          */
         boolean mayTakeOver(Origin former) {
@@ -44,9 +43,9 @@ record Stamp(String version, Optional<Term> term) {
         return HexFormat.of().toHexDigits(RANDOM.nextLong());
     }
 
-    static Optional<Stamp> read(KeyMapping place, Map<String, String> annotations) {
-        JsonNode json = ApiClient.parse(annotations.getOrDefault(place.stampName(), ""));
-        if (!json.path("sum").asText().equals(checksum(place, annotations))) {
+    static Optional<Stamp> read(KeyMapping mapping, Map<String, String> annotations) {
+        JsonNode json = ApiClient.parse(annotations.getOrDefault(mapping.stampName(), ""));
+        if (!json.path("sum").asText().equals(checksum(mapping, annotations))) {
             return Optional.empty();
         }
         Term term = new Term(
@@ -62,22 +61,22 @@ record Stamp(String version, Optional<Term> term) {
     }
 
     /** Stores this stamp as an annotation. Set the key's other annotations first, as the stamp has their checksum. */
-    void write(KeyMapping place, Map<String, String> annotations) {
+    void write(KeyMapping mapping, Map<String, String> annotations) {
         ObjectNode json =
-                ApiClient.JSON.createObjectNode().put("version", version).put("sum", checksum(place, annotations));
+                ApiClient.JSON.createObjectNode().put("version", version).put("sum", checksum(mapping, annotations));
         term.ifPresent(t -> json.put("lease", t.lease())
                 .put("ttl", t.ttl().toSeconds())
                 .put("renewal", t.renewal())
                 .put("pod", t.origin().pod())
                 .put("volume", t.origin().volume())
                 .put("container", t.origin().container()));
-        annotations.put(place.stampName(), json.toString());
+        annotations.put(mapping.stampName(), json.toString());
     }
 
-    static String checksum(KeyMapping place, Map<String, String> annotations) {
+    static String checksum(KeyMapping mapping, Map<String, String> annotations) {
         try {
             MessageDigest digest = MessageDigest.getInstance("SHA-256");
-            place.annotationNames()
+            mapping.annotationNames()
                     .forEach(name -> digest.update((annotations.get(name) + "\0").getBytes(StandardCharsets.UTF_8)));
             return HexFormat.of().formatHex(digest.digest(), 0, 8);
         } catch (NoSuchAlgorithmException e) {

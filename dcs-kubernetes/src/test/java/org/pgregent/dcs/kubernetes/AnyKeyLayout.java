@@ -68,8 +68,8 @@ record AnyKeyLayout(KubernetesSettings settings, OwnPod pod) implements Layout {
                 .map(name -> name.substring(1, name.length() - 1).replace('_', '/'));
         return Stream.concat(Stream.of("a"), stored)
                 .map(name -> mapping(prefixOf(directory) + "/" + name))
-                .filter(place ->
-                        place.object().equals(object.name()) && place.key().startsWith(directory + "/"))
+                .filter(mapping ->
+                        mapping.object().equals(object.name()) && mapping.key().startsWith(directory + "/"))
                 .toList();
     }
 

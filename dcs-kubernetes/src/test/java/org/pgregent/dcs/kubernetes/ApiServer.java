@@ -26,7 +26,7 @@ import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 
 /**
  * Runs a real Kubernetes API server with its etcd. There is no kubelet, so pods exist only as API objects. Agents get
@@ -37,16 +37,16 @@ public final class ApiServer implements AutoCloseable {
     static final String AGENT_TOKEN = "token-of-agent";
     private static final String ADMIN_TOKEN = "token-of-admin";
 
-    private final Path folder;
+    private final Path directory;
     private final Path programs;
     private final List<Integer> ports = FreePorts.take(3);
     private final TestCertificates certificates;
-    private final TestCertificates.Issued own;
+    private final TestCertificates.Issued serverCertificate;
     private final HttpClient http;
     private final List<ServerProcess> processes = new ArrayList<>();
 
-    public static ApiServer start(Path folder) throws Exception {
-        ApiServer server = new ApiServer(folder);
+    public static ApiServer start(Path directory) throws Exception {
+        ApiServer server = new ApiServer(directory);
         try {
             server.run();
             server.allow("store", "'pods','endpoints','configmaps'", "'get','list','watch','patch'");
@@ -58,11 +58,11 @@ public final class ApiServer implements AutoCloseable {
         }
     }
 
-    private ApiServer(Path folder) throws Exception {
-        this.folder = folder;
+    private ApiServer(Path directory) throws Exception {
+        this.directory = directory;
         this.programs = programs();
-        this.certificates = TestCertificates.in(folder);
-        this.own = certificates.issue("api", "IP:127.0.0.1");
+        this.certificates = TestCertificates.in(directory);
+        this.serverCertificate = certificates.issue("api", "IP:127.0.0.1");
         this.http = HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
                 .sslContext(ReloadingTls.of(new TlsFiles(
@@ -74,7 +74,8 @@ public final class ApiServer implements AutoCloseable {
                         .context())
                 .build();
         Files.writeString(
-                folder.resolve("tokens.csv"), ADMIN_TOKEN + ",admin,1,system:masters\n" + AGENT_TOKEN + ",agent,2\n");
+                directory.resolve("tokens.csv"),
+                ADMIN_TOKEN + ",admin,1,system:masters\n" + AGENT_TOKEN + ",agent,2\n");
     }
 
     private static Path programs() throws Exception {
@@ -96,7 +97,7 @@ public final class ApiServer implements AutoCloseable {
         String etcd = "http://127.0.0.1:" + ports.get(1);
         processes.add(ServerProcess.start(
                 "etcd",
-                folder,
+                directory,
                 List.of(
                         programs + "/etcd",
                         "--data-dir=etcd",
@@ -105,7 +106,7 @@ public final class ApiServer implements AutoCloseable {
                         "--listen-peer-urls=http://127.0.0.1:" + ports.get(2))));
         ServerProcess api = ServerProcess.start(
                 "api",
-                folder,
+                directory,
                 List.of(
                         programs + "/kube-apiserver",
                         "--etcd-servers=" + etcd,
@@ -113,11 +114,11 @@ public final class ApiServer implements AutoCloseable {
                         "--bind-address=127.0.0.1",
                         "--advertise-address=127.0.0.1",
                         "--endpoint-reconciler-type=none",
-                        "--tls-cert-file=" + own.certificate(),
-                        "--tls-private-key-file=" + own.key(),
+                        "--tls-cert-file=" + serverCertificate.certificate(),
+                        "--tls-private-key-file=" + serverCertificate.key(),
                         "--client-ca-file=" + certificates.ca(),
-                        "--service-account-key-file=" + own.key(),
-                        "--service-account-signing-key-file=" + own.key(),
+                        "--service-account-key-file=" + serverCertificate.key(),
+                        "--service-account-signing-key-file=" + serverCertificate.key(),
                         "--service-account-issuer=https://issuer.test",
                         "--token-auth-file=tokens.csv",
                         "--authorization-mode=RBAC",
@@ -141,7 +142,7 @@ public final class ApiServer implements AutoCloseable {
         DcsDeadline deadline = DcsDeadline.in(Duration.ofSeconds(150));
         while (!condition.call()) {
             if (deadline.isOver()) {
-                throw new WaitRanOut("waited in vain for " + what);
+                throw new WaitTimedOut("timed out waiting for " + what);
             }
             TimeUnit.MILLISECONDS.sleep(100);
         }
@@ -182,15 +183,15 @@ public final class ApiServer implements AutoCloseable {
     }
 
     /** Writes a kubeconfig file. The file is world-readable because agents run as a different OS user. */
-    Path kubeconfig(String url, String login) throws IOException {
+    Path kubeconfig(String url, String credentials) throws IOException {
         Path file = Files.setPosixFilePermissions(
-                Files.createTempFile(folder, "kubeconfig", ".yml"), PosixFilePermissions.fromString("rw-r--r--"));
+                Files.createTempFile(directory, "kubeconfig", ".yml"), PosixFilePermissions.fromString("rw-r--r--"));
         return Files.writeString(file, """
                 current-context: local
                 contexts: [{name: local, context: {cluster: local, user: agent}}]
                 clusters: [{name: local, cluster: {server: "%s", certificate-authority-data: "%s"}}]
                 users: [{name: agent, user: {%s}}]
-                """.formatted(url, base64(certificates.ca()), login));
+                """.formatted(url, base64(certificates.ca()), credentials));
     }
 
     static String base64(Path file) throws IOException {

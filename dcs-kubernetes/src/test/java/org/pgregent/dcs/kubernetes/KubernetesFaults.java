@@ -108,7 +108,7 @@ abstract class KubernetesFaults extends TwoPodFixture {
         assertThat(n1.renew(lease, CALL)).isTrue();
         assertThat(faultProxy.clearFaults()).isFalse();
         assertThat(read(n1, member1).orElseThrow().leaseId().orElseThrow())
-                .as("so that the agent writes it again")
+                .as("the member key is detached from the lease, so that the agent writes it again")
                 .isNotEqualTo(lease.id());
     }
 
@@ -140,7 +140,7 @@ abstract class KubernetesFaults extends TwoPodFixture {
                 "{\"type\":\"ERROR\",\"object\":{\"code\":410}}\n");
         n1.watch(Set.of(base + "/config"), hints::incrementAndGet);
         ApiServer.await(
-                "a second watch from the start",
+                "a second watch without a resourceVersion",
                 () -> faultProxy.calls(".*endpoints.*watch.*resourceVersion=").size() > 1);
         hints.set(0);
         put(n2, "config", "{}", Expect.absent());
@@ -159,7 +159,7 @@ abstract class KubernetesFaults extends TwoPodFixture {
         Dcs dcs = connect(name1, Map.of("kubeconfig", server.kubeconfig(faultProxy.url()), "bypass_api_service", true));
         acquireLeaderKey(n2, name2);
         dcs.watch(Set.of(leader), hints::incrementAndGet);
-        ApiServer.await("a read that does not pass the Service", () -> {
+        ApiServer.await("a read that bypasses the Service", () -> {
             faultProxy.calls.clear();
             return read(dcs, leader).isPresent() && faultProxy.calls.isEmpty();
         });
@@ -188,10 +188,12 @@ abstract class KubernetesFaults extends TwoPodFixture {
     @Test
     void authenticatesWithACertificateEmbeddedInTheKubeconfig() throws Exception {
         TestCertificates.Issued agent = server.certificates().issue("agent");
-        String login = "client-certificate-data: %s, client-key-data: %s"
+        String credentials = "client-certificate-data: %s, client-key-data: %s"
                 .formatted(ApiServer.base64(agent.certificate()), ApiServer.base64(agent.key()));
         acquireLeaderKey(
-                connect(name1, Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + server.port(), login))),
+                connect(
+                        name1,
+                        Map.of("kubeconfig", server.kubeconfig("https://127.0.0.1:" + server.port(), credentials))),
                 name1);
     }
 

@@ -73,7 +73,7 @@ class KubernetesLayoutIT extends KubernetesFaults {
         assertThat(read(n2, leader).orElseThrow().text()).isEqualTo(name1);
         assertThat(n1.renew(lease, CALL)).isTrue();
         assertThat(server.get(lock).path("subsets").toString())
-                .as("the leader goes on after all")
+                .as("a lease renewal restores the leader's address")
                 .contains("10.1.0.1");
     }
 
@@ -140,11 +140,17 @@ class KubernetesLayoutIT extends KubernetesFaults {
         publishMember(n1, acquireLeaderKey(n1, name1), "primary", "running");
         String mark = Files.readString(terminationLog(name1)).strip();
         terminate("pgregent container " + Stamp.random(), 137);
-        assertThat(read(n2, leader)).as("a former container").isPresent();
+        assertThat(read(n2, leader))
+                .as("the leader key after an earlier container crashed")
+                .isPresent();
         terminate("", 137);
-        assertThat(read(n2, leader)).as("the kubelet has lost track of it").isPresent();
+        assertThat(read(n2, leader))
+                .as("the leader key after a crash without a termination message")
+                .isPresent();
         terminate(mark, 0);
-        assertThat(read(n2, leader)).as("the agent left its lock on purpose").isPresent();
+        assertThat(read(n2, leader))
+                .as("the leader key after the agent exited cleanly without releasing it")
+                .isPresent();
         n2.watch(Set.of(leader), hints::incrementAndGet);
         awaitHint();
 
@@ -206,7 +212,9 @@ class KubernetesLayoutIT extends KubernetesFaults {
         assertThat(labelsAs(dcs, "uninitialized", "creating replica")).isEqualTo(Map.of("b", "1"));
         assertThat(labelsAs(dcs, "replica", "starting")).isEmpty();
         assertThat(labelsAs(dcs, "replica", "running")).isEqualTo(Map.of("r", "standby", "t", "replica"));
-        assertThat(labelsAs(dcs, "primary", "running")).as("without the lock").isEmpty();
+        assertThat(labelsAs(dcs, "primary", "running"))
+                .as("role labels of a primary without the leader key")
+                .isEmpty();
         acquireLeaderKey(dcs, name1);
         assertThat(labelsAs(dcs, "primary", "running")).isEqualTo(Map.of("r", "master", "t", "primary"));
         assertThat(labelsAs(dcs, "standby_leader", "running")).isEqualTo(Map.of("r", "head", "t", "primary"));
@@ -233,13 +241,13 @@ class KubernetesLayoutIT extends KubernetesFaults {
 
         long failed = System.nanoTime();
         failOneRead();
-        boolean spared =
+        boolean inGracePeriod =
                 read(n1, member2).filter(entry -> entry.leaseId().isEmpty()).isPresent();
-        assertThat(spared || System.nanoTime() - failed > ttl.toNanos())
-                .as("there without a lease, for one ttl")
+        assertThat(inGracePeriod || System.nanoTime() - failed > ttl.toNanos())
+                .as("the expired member key is still reported, without a lease, for one ttl")
                 .isTrue();
 
-        ApiServer.await("the end of the member", () -> read(n1, member2).isEmpty());
+        ApiServer.await("the member key to expire", () -> read(n1, member2).isEmpty());
         failOneRead();
         assertThat(n1.readAll(base, CALL).entries()).containsOnlyKeys(member1);
     }

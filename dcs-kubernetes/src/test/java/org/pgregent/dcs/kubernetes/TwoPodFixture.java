@@ -151,7 +151,7 @@ abstract class TwoPodFixture {
     }
 
     void awaitHint() throws Exception {
-        ApiServer.await("a hint", () -> hints.getAndSet(0) > 0);
+        ApiServer.await("a watch notification", () -> hints.getAndSet(0) > 0);
     }
 
     static byte[] bytes(String text) {

@@ -39,7 +39,7 @@ public interface DcsProvider {
      * Opens a connection for a client that is not a cluster member, such as regentctl. Unlike {@link #connect}, it must
      * not start an embedded server or affect this node's lease.
      */
-    default Dcs visit(DcsConfig config) throws DcsException {
+    default Dcs connectAsClient(DcsConfig config) throws DcsException {
         return connect(config);
     }
 

@@ -95,7 +95,7 @@ public abstract class ContainerFixture implements DcsFixture {
             }
             TimeUnit.MILLISECONDS.sleep(100);
         }
-        throw new WaitRanOut("the DCS servers did not elect a leader within "
+        throw new WaitTimedOut("the DCS servers did not elect a leader within "
                 + recoveryTime().toSeconds() + " s");
     }
 

@@ -35,7 +35,7 @@ import org.pgregent.dcs.spi.WriteResult;
 public abstract class DcsContract extends DcsFaultContract {
 
     @Test
-    void createsOnlyWhatIsAbsent() throws Exception {
+    void createFailsIfTheKeyExists() throws Exception {
         Dcs dcs = connect("n1");
         Version first = written(put(dcs, "a", "1", Expect.absent()));
         WriteResult again = put(dcs, "a", "2", Expect.absent());
@@ -45,7 +45,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void swapsOnlyTheVersionItKnows() throws Exception {
+    void compareAndSetRequiresTheCurrentVersion() throws Exception {
         Dcs dcs = connect("n1");
         Version first = written(put(dcs, "a", "1", Expect.absent()));
         Version second = written(put(dcs, "a", "2", Expect.at(first)));
@@ -65,7 +65,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void writesAnythingOverWhateverIsThere() throws Exception {
+    void anUnconditionalWriteOverwritesAnyValue() throws Exception {
         Dcs dcs = connect("n1");
         written(put(dcs, "a", "1", Expect.anything()));
         written(put(dcs, "a", "2", Expect.anything()));
@@ -128,7 +128,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void deletesByEachExpectation() throws Exception {
+    void deleteHonorsEachPrecondition() throws Exception {
         Dcs dcs = connect("n1");
         Version version = written(put(dcs, "a", "1", Expect.absent()));
         assertConflict(delete(dcs, "a", Expect.absent()));
@@ -155,7 +155,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void keepsALargeValueWholeAndRefusesATooLargeOneWhole() throws Exception {
+    void storesALargeValueAndRefusesAnOversizedValue() throws Exception {
         Dcs dcs = connect("n1");
         byte[] largest = new byte[fixture.largestValueBytes()];
         new Random(1).nextBytes(largest);
@@ -183,7 +183,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void readsWhatIsBelowThePrefixAndNothingElse() throws Exception {
+    void readsOnlyKeysBelowThePrefix() throws Exception {
         Dcs dcs = connect("n1");
         for (String name : List.of("p/b", "p/b/c", "p/b/d/e", "p/bc", "p/b-", "p/a", "p/b.d")) {
             written(put(dcs, name, "of " + name, Expect.absent()));
@@ -206,7 +206,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void nothingReadIsOlderThanTheCall() throws Exception {
+    void readsAreNeverStale() throws Exception {
         Dcs writing = connect("n1");
         Dcs reading = connect("n2");
         for (int i = 0; i < 100; i++) {
@@ -216,7 +216,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void whatAnotherClientReadCanBeSwappedAtOnce() throws Exception {
+    void aVersionIsImmediatelyValidForOtherClients() throws Exception {
         Dcs one = connect("n1");
         Dcs two = connect("n2");
         Version version = written(put(one, "a", "0", Expect.absent()));
@@ -226,7 +226,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void aReadShowsOneMomentIfDeclared() throws Exception {
+    void readsAreAtomicIfDeclared() throws Exception {
         assumeAbility(DcsFixture.Ability.ATOMIC_READ);
         Dcs writing = connect("n1");
         Dcs reading = connect("n2");
@@ -257,15 +257,15 @@ public abstract class DcsContract extends DcsFaultContract {
 
     @Test
     void ofConcurrentCreatorsExactlyOneWins() throws Exception {
-        List<Dcs> takers = List.of(connect("n1"), connect("n2"), connect("n3"));
+        List<Dcs> clients = List.of(connect("n1"), connect("n2"), connect("n3"));
         for (int round = 0; round < 30; round++) {
             String name = "taken-" + round;
-            CyclicBarrier together = new CyclicBarrier(takers.size());
+            CyclicBarrier together = new CyclicBarrier(clients.size());
             List<CompletableFuture<Outcome>> tries = new ArrayList<>();
-            for (Dcs taker : takers) {
+            for (Dcs client : clients) {
                 tries.add(inBackground(() -> {
                     together.await(60, TimeUnit.SECONDS);
-                    return put(taker, name, taker.toString(), Expect.absent());
+                    return put(client, name, client.toString(), Expect.absent());
                 }));
             }
             List<Outcome> outcomes = tries.stream().map(DcsContractBase::await).toList();
@@ -279,7 +279,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void concurrentSwapsLoseNoCount() throws Exception {
+    void concurrentCompareAndSetLosesNoUpdate() throws Exception {
         List<Dcs> counters = List.of(connect("n1"), connect("n2"), connect("n3"));
         written(put(counters.get(0), "count", "0", Expect.absent()));
         int each = 20;
@@ -356,7 +356,7 @@ public abstract class DcsContract extends DcsFaultContract {
     }
 
     @Test
-    void aClosedWatchHintsNoMore() throws Exception {
+    void aClosedWatchSendsNoNotifications() throws Exception {
         Dcs watching = connect("n1");
         Dcs writing = connect("n2");
         AtomicInteger hints = new AtomicInteger();

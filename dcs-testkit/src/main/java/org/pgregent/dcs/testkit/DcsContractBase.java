@@ -270,7 +270,7 @@ abstract class DcsContractBase {
             }
             TimeUnit.MILLISECONDS.sleep(20);
         } while (!over);
-        throw new WaitRanOut("timed out after " + within.toSeconds() + " s waiting for " + what, last);
+        throw new WaitTimedOut("timed out after " + within.toSeconds() + " s waiting for " + what, last);
     }
 
     /** Waits until calls on this connection succeed again after the DCS has recovered. */

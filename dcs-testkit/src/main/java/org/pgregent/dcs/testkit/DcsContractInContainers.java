@@ -35,7 +35,7 @@ public abstract class DcsContractInContainers {
 
     @Test
     @Timeout(300)
-    void theLeadingServerIsKilledAndTheLeaseLivesOn() throws Exception {
+    void aLeaseSurvivesTheLossOfTheDcsLeader() throws Exception {
         try (ContainerFixture servers = containers(3);
                 Dcs dcs = servers.connect("n1")) {
             Duration timeout = servers.recoveryTime();

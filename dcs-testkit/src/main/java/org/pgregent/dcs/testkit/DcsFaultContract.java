@@ -77,7 +77,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
     }
 
     @Test
-    void whetherAnUnansweredWriteHappenedIsConsistentAfterwards() throws Exception {
+    void aTimedOutWriteLeavesAConsistentState() throws Exception {
         assumeAbility(Ability.FREEZE);
         Dcs dcs = connect("n1");
         Dcs other = connect("n2");
@@ -113,7 +113,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
     }
 
     @Test
-    void aLateWriteOfAFormerHolderNeverHitsItsSuccessor() throws Exception {
+    void aDelayedWriteOfAFormerHolderNeverOverwritesItsSuccessor() throws Exception {
         assumeAbility(Ability.FREEZE);
         Dcs former = connect("n1");
         Dcs next = connect("n2");
@@ -145,7 +145,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
     }
 
     @Test
-    void anInterruptEndsTheCallAndStaysSet() throws Exception {
+    void anInterruptAbortsTheCallAndLeavesTheFlagSet() throws Exception {
         assumeAbility(Ability.FREEZE);
         Dcs dcs = connect("n1");
         read(dcs, base);
@@ -154,17 +154,17 @@ abstract class DcsFaultContract extends DcsLeaseContract {
             AtomicBoolean flag = new AtomicBoolean();
             CompletableFuture<Outcome> outcome = new CompletableFuture<>();
             Thread caller = new Thread(() -> {
-                Outcome came = outcomeOf(() -> put(dcs, "a", "1", Expect.anything()));
+                Outcome result = outcomeOf(() -> put(dcs, "a", "1", Expect.anything()));
                 flag.set(Thread.currentThread().isInterrupted());
-                outcome.complete(came);
+                outcome.complete(result);
             });
             caller.setDaemon(true);
             caller.start();
             TimeUnit.MILLISECONDS.sleep(200);
             caller.interrupt();
-            Outcome came = await(outcome);
-            assertThat(came.failure().orElseThrow()).isInstanceOf(DcsIndeterminateException.class);
-            assertThat(came.took()).isLessThan(CALL_TIMEOUT);
+            Outcome result = await(outcome);
+            assertThat(result.failure().orElseThrow()).isInstanceOf(DcsIndeterminateException.class);
+            assertThat(result.took()).isLessThan(CALL_TIMEOUT);
             assertThat(flag).isTrue();
         } finally {
             fixture.thaw();
@@ -199,7 +199,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
     }
 
     @Test
-    void hintsAfterAnOutageAndGoesOnWatching() throws Exception {
+    void aWatchNotifiesAndResumesAfterAnOutage() throws Exception {
         assumeAbility(Ability.OUTAGE);
         Dcs watching = connect("n1");
         AtomicInteger hints = new AtomicInteger();
@@ -295,7 +295,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
     }
 
     @Test
-    void twoTakersAcrossAFreezeNeverBothHold() throws Exception {
+    void twoClientsNeverBothAcquireAKeyDuringAFreeze() throws Exception {
         assumeAbility(Ability.FREEZE);
         Dcs one = connect("n1");
         Dcs two = connect("n2");
@@ -349,7 +349,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
                 try {
                     dcs.put(key("a"), bytes("x"), Expect.anything(), Optional.empty(), CALL_TIMEOUT);
                     dcs.readAll(base, SHORT_TIMEOUT);
-                } catch (DcsUnavailableException | DcsIndeterminateException agreed) {
+                } catch (DcsUnavailableException | DcsIndeterminateException expected) {
                     failed++;
                 }
             }
@@ -377,7 +377,7 @@ abstract class DcsFaultContract extends DcsLeaseContract {
      * would silently skip the tests for that fault.
      */
     @Test
-    void whatIsNotDeclaredIsRefusedByTheFixture() {
+    void theFixtureRejectsUndeclaredFaults() {
         if (!fixture.abilities().contains(Ability.OUTAGE)) {
             assertThat(outcomeOf(asCall(fixture::outage)).failure().orElseThrow())
                     .isInstanceOf(UnsupportedOperationException.class);

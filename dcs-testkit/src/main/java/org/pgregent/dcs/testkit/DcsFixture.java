@@ -31,7 +31,7 @@ public interface DcsFixture extends AutoCloseable {
          * If a node reconnects, as after an agent restart, {@link Dcs#grant} returns the lease that the node held on
          * its previous connection instead of a new lease.
          */
-        TAKES_UP_FORMER_LEASE
+        RESUMES_PREVIOUS_LEASE
     }
 
     Set<Ability> abilities();

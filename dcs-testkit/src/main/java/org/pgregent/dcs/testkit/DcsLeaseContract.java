@@ -101,14 +101,14 @@ abstract class DcsLeaseContract extends DcsContractBase {
     }
 
     @Test
-    void grantsAtLeastWhatIsAskedOrRefuses() throws Exception {
+    void grantsAtLeastTheRequestedTtlOrRefuses() throws Exception {
         Dcs dcs = connect("n1");
-        Duration asked = Duration.ofMillis(1);
-        Outcome outcome = outcomeOf(() -> grant(dcs, asked));
+        Duration requested = Duration.ofMillis(1);
+        Outcome outcome = outcomeOf(() -> grant(dcs, requested));
         if (outcome.failure().isPresent()) {
             assertThat(outcome.failure().get()).isInstanceOf(DcsRefusedException.class);
         } else {
-            assertThat(((Lease) outcome.value().orElseThrow()).ttl()).isGreaterThanOrEqualTo(asked);
+            assertThat(((Lease) outcome.value().orElseThrow()).ttl()).isGreaterThanOrEqualTo(requested);
         }
         assertThat(grant(dcs, fixture.ttl()).ttl()).isGreaterThanOrEqualTo(fixture.ttl());
     }
@@ -212,7 +212,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
     }
 
     @Test
-    void aPutWithoutLeaseMakesTheKeyStay() throws Exception {
+    void aPutWithoutALeaseDetachesTheKey() throws Exception {
         Dcs dcs = connect("n1");
         Lease lease = grant(dcs);
         written(put(dcs, "a", "1", Expect.absent(), lease));
@@ -239,19 +239,19 @@ abstract class DcsLeaseContract extends DcsContractBase {
     }
 
     @Test
-    void aFormerHolderNeverHitsItsSuccessor() throws Exception {
+    void aFormerHolderCannotChangeItsSuccessorsKey() throws Exception {
         Dcs former = connect("n1");
         Dcs next = connect("n2");
-        Lease ended = grant(former);
-        Version held = written(put(former, "a", "former", Expect.absent(), ended));
-        revoke(former, ended);
+        Lease revoked = grant(former);
+        Version held = written(put(former, "a", "former", Expect.absent(), revoked));
+        revoke(former, revoked);
         Lease lease = grant(next);
         Version successor = written(put(next, "a", "successor", Expect.absent(), lease));
 
-        assertThat(put(former, "a", "late", Expect.heldBy(ended), ended).written())
+        assertThat(put(former, "a", "late", Expect.heldBy(revoked), revoked).written())
                 .isFalse();
-        assertConflict(put(former, "a", "late", Expect.heldBy(ended)));
-        assertConflict(delete(former, "a", Expect.heldBy(ended)));
+        assertConflict(put(former, "a", "late", Expect.heldBy(revoked)));
+        assertConflict(delete(former, "a", Expect.heldBy(revoked)));
         if (!held.equals(successor)) {
             assertConflict(put(former, "a", "late", Expect.at(held)));
         }
@@ -260,25 +260,25 @@ abstract class DcsLeaseContract extends DcsContractBase {
     }
 
     @Test
-    void ofConcurrentTakersExactlyOneHolds() throws Exception {
-        List<Dcs> takers = List.of(connect("n1"), connect("n2"), connect("n3"));
+    void exactlyOneConcurrentClientAcquiresTheKey() throws Exception {
+        List<Dcs> clients = List.of(connect("n1"), connect("n2"), connect("n3"));
         List<Lease> leases = new ArrayList<>();
-        for (Dcs taker : takers) {
-            leases.add(grant(taker));
+        for (Dcs client : clients) {
+            leases.add(grant(client));
         }
         for (int round = 0; round < 40; round++) {
-            CyclicBarrier together = new CyclicBarrier(takers.size());
+            CyclicBarrier together = new CyclicBarrier(clients.size());
             List<CompletableFuture<Outcome>> tries = new ArrayList<>();
-            for (int i = 0; i < takers.size(); i++) {
-                int taker = i;
+            for (int i = 0; i < clients.size(); i++) {
+                int client = i;
                 tries.add(inBackground(() -> {
                     together.await(60, TimeUnit.SECONDS);
-                    renew(takers.get(taker), leases.get(taker));
-                    return put(takers.get(taker), "a", "n" + taker, Expect.absent(), leases.get(taker));
+                    renew(clients.get(client), leases.get(client));
+                    return put(clients.get(client), "a", "n" + client, Expect.absent(), leases.get(client));
                 }));
             }
             List<Integer> winners = new ArrayList<>();
-            boolean leaseRanOut = false;
+            boolean leaseExpired = false;
             for (int i = 0; i < tries.size(); i++) {
                 Outcome outcome = await(tries.get(i));
                 assertThat(outcome.failure()).isEmpty();
@@ -288,11 +288,11 @@ abstract class DcsLeaseContract extends DcsContractBase {
                 } else if (result instanceof WriteResult.LeaseGone) {
                     // The lease expired because the machine stalled. This is not a DCS error; the client continues with
                     // a new lease.
-                    leaseRanOut = true;
-                    leases.set(i, grant(takers.get(i)));
+                    leaseExpired = true;
+                    leases.set(i, grant(clients.get(i)));
                 }
             }
-            if (winners.isEmpty() && leaseRanOut) {
+            if (winners.isEmpty() && leaseExpired) {
                 continue;
             }
             assertThat(winners).as("round %s", round).hasSize(1);
@@ -300,11 +300,11 @@ abstract class DcsLeaseContract extends DcsContractBase {
             // Poll, because the DCS does not respond while its servers elect a leader.
             Optional<String> taken = Optional.of("n" + winner);
             eventually(
-                    "the key to contain the winner's name", CALL_TIMEOUT, () -> text(takers.get((winner + 1) % 3), "a")
+                    "the key to contain the winner's name", CALL_TIMEOUT, () -> text(clients.get((winner + 1) % 3), "a")
                             .equals(taken));
             eventually("the key to be deleted", CALL_TIMEOUT, () -> {
-                delete(takers.get(winner), "a", Expect.anything());
-                return entry(takers.get(winner), "a").isEmpty();
+                delete(clients.get(winner), "a", Expect.anything());
+                return entry(clients.get(winner), "a").isEmpty();
             });
         }
     }
@@ -330,7 +330,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
 
     /**
      * A node that reconnects after a restart must get its previous lease back, with the attached keys, if the fixture
-     * declares {@code TAKES_UP_FORMER_LEASE}. Otherwise it must get a new lease to which no keys are attached.
+     * declares {@code RESUMES_PREVIOUS_LEASE}. Otherwise it must get a new lease to which no keys are attached.
      */
     @Test
     void aRestartedNodeResumesItsLeaseIfDeclared() throws Exception {
@@ -340,7 +340,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
         first.close();
         Dcs again = connect("n1");
         Lease next = grant(again);
-        if (fixture.abilities().contains(DcsFixture.Ability.TAKES_UP_FORMER_LEASE)) {
+        if (fixture.abilities().contains(DcsFixture.Ability.RESUMES_PREVIOUS_LEASE)) {
             assertThat(next.id()).isEqualTo(lease.id());
             assertThat(renew(again, next)).isTrue();
             written(put(again, "a", "2", Expect.heldBy(next), next));
@@ -357,7 +357,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
      * primary.
      */
     @Test
-    void aRestartedNodeThatWantsAnotherLengthKeepsItsKeys() throws Exception {
+    void aRestartedNodeThatRequestsAnotherTtlKeepsItsKeys() throws Exception {
         Dcs first = connect("n1");
         Lease lease = grant(first);
         written(put(first, "a", "1", Expect.absent(), lease));
@@ -366,7 +366,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
         Duration another = longTtl().plusSeconds(2);
         Lease next = grant(again, another);
         assertThat(text(again, "a")).contains("1");
-        if (fixture.abilities().contains(DcsFixture.Ability.TAKES_UP_FORMER_LEASE)) {
+        if (fixture.abilities().contains(DcsFixture.Ability.RESUMES_PREVIOUS_LEASE)) {
             assertThat(next.id()).isEqualTo(lease.id());
             assertThat(next.ttl()).isEqualTo(lease.ttl());
         }
@@ -381,7 +381,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
      * its old lease.
      */
     @Test
-    void aNodeThatIsStartedAgainAndAgainAndOnlyReadsLosesItsLease() throws Exception {
+    void aNodeInACrashLoopThatOnlyReadsLosesItsLease() throws Exception {
         Dcs first = connect("n1");
         grantWithKeys(first, "a");
         first.close();
@@ -398,7 +398,7 @@ abstract class DcsLeaseContract extends DcsContractBase {
     }
 
     @Test
-    void aLeaseOfAnotherLengthCanBeGrantedNext() throws Exception {
+    void aKeyCanMoveToALeaseWithAnotherTtl() throws Exception {
         Dcs dcs = connect("n1");
         Lease first = grant(dcs);
         written(put(dcs, "a", "1", Expect.absent(), first));

@@ -93,7 +93,7 @@ public final class ServerProcess implements AutoCloseable {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (!isStopped(pid)) {
             if (System.nanoTime() - end > 0) {
-                throw new WaitRanOut("process " + pid + " is still running 60 s after SIGSTOP");
+                throw new WaitTimedOut("process " + pid + " is still running 60 s after SIGSTOP");
             }
             TimeUnit.MILLISECONDS.sleep(5);
         }
@@ -110,7 +110,7 @@ public final class ServerProcess implements AutoCloseable {
                 }
             }
             return true;
-        } catch (NoSuchFileException ended) {
+        } catch (NoSuchFileException threadExited) {
             // A thread exited while its state was being read. Report "not stopped yet", so that the caller checks
             // again.
             return false;
@@ -126,7 +126,7 @@ public final class ServerProcess implements AutoCloseable {
     public void kill() throws InterruptedException {
         process.destroyForcibly();
         if (!process.waitFor(30, TimeUnit.SECONDS)) {
-            throw new WaitRanOut(name + " did not exit within 30 s after SIGKILL");
+            throw new WaitTimedOut(name + " did not exit within 30 s after SIGKILL");
         }
     }
 

@@ -15,11 +15,11 @@ class MemoryDcsTest extends DcsContract {
 
     private static final class MemoryFixture implements DcsFixture {
 
-        private final MemoryDcsServer store;
+        private final MemoryDcsServer server;
         private final FaultyDcs.Network network = new FaultyDcs.Network();
 
-        MemoryFixture(MemoryDcsServer store) {
-            this.store = store;
+        MemoryFixture(MemoryDcsServer server) {
+            this.server = server;
         }
 
         @Override
@@ -44,12 +44,12 @@ class MemoryDcsTest extends DcsContract {
 
         @Override
         public Dcs connect(String node) {
-            return new FaultyDcs(new MemoryDcs(store), network, false);
+            return new FaultyDcs(new MemoryDcs(server), network, false);
         }
 
         @Override
         public Dcs connectToCutOffServer(String node) {
-            return new FaultyDcs(new MemoryDcs(store), network, true);
+            return new FaultyDcs(new MemoryDcs(server), network, true);
         }
 
         @Override

@@ -45,7 +45,7 @@ class TcpProxyTest {
     }
 
     @Test
-    void whatIsSentArrivesInBothDirections() throws IOException {
+    void forwardsDataInBothDirections() throws IOException {
         try (Socket client = client();
                 Socket served = server.accept()) {
             send(client, 1);
@@ -58,7 +58,7 @@ class TcpProxyTest {
     }
 
     @Test
-    void droppedConnectionsAreResetAndNewOnesRefusedUntilItPassesAgain() throws IOException {
+    void dropResetsConnectionsAndRefusesNewOnesUntilRestored() throws IOException {
         try (Socket client = client();
                 Socket served = server.accept()) {
             send(client, 1);
@@ -78,7 +78,7 @@ class TcpProxyTest {
     }
 
     @Test
-    void aBlackHoleKeepsConnectionsOpenAndWhatWasSentArrivesAfterwards() throws IOException {
+    void aBlackHoleKeepsConnectionsOpenAndDeliversTheDataLater() throws IOException {
         try (Socket client = client();
                 Socket served = server.accept()) {
             proxy.blackHole();
@@ -106,7 +106,7 @@ class TcpProxyTest {
     }
 
     @Test
-    void aHalfClosedConnectionEndsForTheClientButStillTakesWhatItSends() throws IOException {
+    void halfCloseSendsEofToTheClientButStillForwardsItsData() throws IOException {
         try (Socket client = client();
                 Socket served = server.accept()) {
             send(client, 1);

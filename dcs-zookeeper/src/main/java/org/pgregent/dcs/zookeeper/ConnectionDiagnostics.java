@@ -48,22 +48,22 @@ final class ConnectionDiagnostics {
 
     /** Starts a probe on a separate thread if one is due. Called periodically while there is no connection. */
     void probeIfDue() {
-        long before;
+        long connectionsAtStart;
         synchronized (this) {
             if (System.nanoTime() - dueNanos < 0 || !busy.compareAndSet(false, true)) {
                 return;
             }
-            before = connections;
+            connectionsAtStart = connections;
         }
         Thread thread = new Thread(
                 () -> {
                     try {
-                        recordFinding(before, probe.get());
+                        recordFinding(connectionsAtStart, probe.get());
                     } finally {
                         busy.set(false);
                     }
                 },
-                "zookeeper-doctor");
+                "zookeeper-diagnostics");
         thread.setDaemon(true);
         try {
             starter.accept(thread);
@@ -73,8 +73,8 @@ final class ConnectionDiagnostics {
         }
     }
 
-    private synchronized void recordFinding(long before, Finding found) {
-        if (before == connections) {
+    private synchronized void recordFinding(long connectionsAtStart, Finding found) {
+        if (connectionsAtStart == connections) {
             finding = Optional.of(found);
             dueNanos = System.nanoTime() + PROBE_INTERVAL.toNanos();
         }

@@ -120,11 +120,7 @@ final class CuratorConnection {
     }
 
     /**
-     * Returns whether a session expiry event certainly came from the ZooKeeper server, not from the client library,
-     * which raises one itself after 4/3 of the ttl without a response. Only the server's event sets the handle's
-     * session timeout to 0. That timeout is also 0 if the client has never connected; then the event is attributed to
-     * the server only if less than one ttl has passed, which is too early for the library's event. Synchronized because
-     * the event may arrive before {@link #handle} has returned.
+     * Returns whether the server really expired the session. The client library also reports an expiry on its own, after 4/3 of the ttl without a response. Only a real expiry sets the handle's session timeout to 0. But that timeout is also 0 before the first connection. In that case an expiry counts as real only within the first ttl, when the library cannot have reported one yet. The method is synchronized because an expiry may be reported while {@link #handle} is still creating the handle.
      */
     synchronized boolean isExpiredByServer() {
         return handle.getState() != ZooKeeper.States.CLOSED
@@ -175,14 +171,14 @@ final class CuratorConnection {
     CompletableFuture<Code> closeSession() {
         CompletableFuture<Code> code = new CompletableFuture<>();
         ResumableZooKeeper current = handle;
-        Thread closing = inBackground("zookeeper-end", () -> {
+        Thread closing = inBackground("zookeeper-close", () -> {
             try {
                 code.complete(current.closeSession());
             } catch (InterruptedException e) {
                 code.complete(Code.OPERATIONTIMEOUT);
             }
         });
-        code.whenComplete((came, failure) -> {
+        code.whenComplete((result, failure) -> {
             if (code.isCancelled()) {
                 closing.interrupt();
             }
@@ -192,18 +188,18 @@ final class CuratorConnection {
 
     /** Disconnects without closing the session, in the background because a DNS lookup may block the client. */
     CompletableFuture<Void> disconnect() {
-        CompletableFuture<Void> gone = new CompletableFuture<>();
-        inBackground("zookeeper-put-down", () -> {
+        CompletableFuture<Void> disconnected = new CompletableFuture<>();
+        inBackground("zookeeper-disconnect", () -> {
             try {
                 if (handle != null) {
                     handle.disconnect();
                 }
                 curator.close();
             } finally {
-                gone.complete(null);
+                disconnected.complete(null);
             }
         });
-        return gone;
+        return disconnected;
     }
 
     private static Thread inBackground(String name, Runnable work) {

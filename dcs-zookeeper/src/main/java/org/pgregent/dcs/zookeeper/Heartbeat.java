@@ -38,7 +38,7 @@ final class Heartbeat {
         this.responseTimeout = settings.responseTimeout(session.ttl());
         this.livenessProof = new SessionLivenessProof(settings.tick());
         this.thread = Executors.newSingleThreadScheduledExecutor(task -> {
-            Thread daemon = new Thread(task, "zookeeper-touch");
+            Thread daemon = new Thread(task, "zookeeper-heartbeat");
             daemon.setDaemon(true);
             return daemon;
         });
@@ -63,9 +63,9 @@ final class Heartbeat {
     }
 
     /** Copies the renewal time from the session's previous client, so that reconnecting does not extend the lease. */
-    void inheritRenewal(Heartbeat former) {
-        renewedNanos = former.renewedNanos;
-        leased = former.leased;
+    void inheritRenewal(Heartbeat previous) {
+        renewedNanos = previous.renewedNanos;
+        leased = previous.leased;
     }
 
     void connectionChanged() {
@@ -74,16 +74,13 @@ final class Heartbeat {
     }
 
     /**
-     * Waits until the ZooKeeper leader must have learned of a recent heartbeat, so that a write can confirm a lease
-     * renewal (see {@link SessionLivenessProof}). That is so once heartbeats have been answered without a gap for
-     * {@code forwardDelay}, or that long after the answer to a heartbeat sent during this call (a slow server always
-     * causes gaps). Returns false at the deadline or when disconnected.
+     * Waits until the ZooKeeper leader must know of a recent heartbeat; followers forward them within {@code forwardDelay}. The wait is over once heartbeats have been answered without a gap for that long. A slow server always causes gaps, so the wait is also over {@code forwardDelay} after a new heartbeat was answered. Returns false at the deadline or when disconnected. See {@link SessionLivenessProof}.
      */
     boolean awaitProvable(DcsDeadline deadline) throws DcsException {
-        long began = System.nanoTime();
+        long startNanos = System.nanoTime();
         OptionalLong forwardedAt = OptionalLong.empty();
         while (!deadline.isOver() && session.isConnected()) {
-            if (forwardedAt.isEmpty() && livenessProof.answeredSince(began)) {
+            if (forwardedAt.isEmpty() && livenessProof.answeredSince(startNanos)) {
                 forwardedAt = OptionalLong.of(System.nanoTime() + forwardDelay.toNanos());
             }
             long now = System.nanoTime();
@@ -108,10 +105,10 @@ final class Heartbeat {
             if (unanswered && now - unansweredSinceNanos > responseTimeout.toNanos()) {
                 switchServer();
             } else {
-                touch(now);
+                sendHeartbeat(now);
             }
         } else {
-            session.whileUnconnected();
+            session.diagnoseConnection();
         }
     }
 
@@ -127,7 +124,7 @@ final class Heartbeat {
         }
     }
 
-    private void touch(long now) {
+    private void sendHeartbeat(long now) {
         if (!unanswered) {
             unansweredSinceNanos = now;
             unanswered = true;

@@ -51,11 +51,11 @@ final class KeyWriter {
 
     WriteResult put(byte[] value, Expect expect, CreateMode mode) throws DcsException, SessionEndedException {
         while (true) {
-            NodeState seen = readState();
-            if (!isExpected(seen, expect)) {
-                return new WriteResult.Conflict(seen.version());
+            NodeState state = readState();
+            if (!isExpected(state, expect)) {
+                return new WriteResult.Conflict(state.version());
             }
-            Optional<Version> written = write(planPut(seen, value, mode));
+            Optional<Version> written = write(planPut(state, value, mode));
             if (written.isPresent()) {
                 return new WriteResult.Written(written.get());
             }
@@ -64,15 +64,15 @@ final class KeyWriter {
 
     WriteResult delete(Expect expect) throws DcsException, SessionEndedException {
         while (true) {
-            NodeState seen = readState();
-            if (!isExpected(seen, expect)) {
-                return new WriteResult.Conflict(seen.version());
+            NodeState state = readState();
+            if (!isExpected(state, expect)) {
+                return new WriteResult.Conflict(state.version());
             }
-            if (!seen.isKey()) {
+            if (!state.isKey()) {
                 return new WriteResult.Written(new Version("absent"));
             }
-            if (write(planDelete(seen)).isPresent()) {
-                return new WriteResult.Written(Nodes.version(seen.node));
+            if (write(planDelete(state)).isPresent()) {
+                return new WriteResult.Written(Nodes.version(state.node));
             }
         }
     }
@@ -86,17 +86,17 @@ final class KeyWriter {
         CompletableFuture<CuratorEvent> parentData = session.send(
                 (client, answer) -> client.getData().inBackground(answer).forPath(parent));
         session.read(Replies.await(deadline, sync));
-        CuratorEvent parentSeen = Replies.await(deadline, parentData);
-        boolean parentThere = exists(parent, parentSeen);
+        CuratorEvent parentEvent = Replies.await(deadline, parentData);
+        boolean parentExists = exists(parent, parentEvent);
         // Request the key only after the parent was read, because Curator may reorder requests during a reconnect.
-        CuratorEvent nodeSeen = Replies.await(deadline, session.send((client, answer) -> client.checkExists()
+        CuratorEvent nodeEvent = Replies.await(deadline, session.send((client, answer) -> client.checkExists()
                 .inBackground(answer)
                 .forPath(key)));
-        boolean nodeThere = exists(key, nodeSeen);
+        boolean nodeExists = exists(key, nodeEvent);
         return new NodeState(
-                parentThere ? parentSeen.getStat() : null,
-                parentThere ? parentSeen.getData() : null,
-                nodeThere && parentThere ? nodeSeen.getStat() : null);
+                parentExists ? parentEvent.getStat() : null,
+                parentExists ? parentEvent.getData() : null,
+                nodeExists && parentExists ? nodeEvent.getStat() : null);
     }
 
     private boolean exists(String path, CuratorEvent event) throws DcsException, SessionEndedException {
@@ -109,46 +109,48 @@ final class KeyWriter {
         };
     }
 
-    private static boolean isExpected(NodeState seen, Expect expect) {
+    private static boolean isExpected(NodeState state, Expect expect) {
         if (expect instanceof Expect.Absent) {
-            return !seen.isKey();
+            return !state.isKey();
         }
         if (expect instanceof Expect.At at) {
-            return seen.version().equals(Optional.of(at.version()));
+            return state.version().equals(Optional.of(at.version()));
         }
         if (expect instanceof Expect.HeldBy by) {
-            return seen.isKey()
-                    && Nodes.owner(seen.node).equals(Optional.of(by.lease().id()));
+            return state.isKey()
+                    && Nodes.owner(state.node).equals(Optional.of(by.lease().id()));
         }
         return true;
     }
 
-    private TransactionBuilder planPut(NodeState seen, byte[] value, CreateMode mode)
+    private TransactionBuilder planPut(NodeState state, byte[] value, CreateMode mode)
             throws DcsException, SessionEndedException {
-        TransactionBuilder plan = new TransactionBuilder(session.curator());
+        TransactionBuilder transaction = new TransactionBuilder(session.curator());
         String owner = mode == CreateMode.EPHEMERAL ? session.name() : "";
-        if (seen.node != null && Nodes.owner(seen.node).orElse("").equals(owner)) {
-            return plan.check(Nodes.parent(key), seen.parent.getVersion()).set(key, seen.node.getVersion(), value);
+        if (state.node != null && Nodes.owner(state.node).orElse("").equals(owner)) {
+            return transaction
+                    .check(Nodes.parent(key), state.parent.getVersion())
+                    .set(key, state.node.getVersion(), value);
         }
-        if (seen.parent == null) {
-            missingParents().forEach(missing -> plan.create(missing, CreateMode.PERSISTENT));
+        if (state.parent == null) {
+            missingParents().forEach(missing -> transaction.create(missing, CreateMode.PERSISTENT));
         } else {
-            plan.set(Nodes.parent(key), seen.parent.getVersion(), seen.parentData);
+            transaction.set(Nodes.parent(key), state.parent.getVersion(), state.parentData);
         }
-        if (seen.node != null) {
+        if (state.node != null) {
             // A znode cannot change its owning session, so delete and recreate it, atomically in this transaction.
-            plan.delete(key, seen.node.getVersion());
+            transaction.delete(key, state.node.getVersion());
         }
         // In a transaction, only setData returns the new version, so create the node empty and then set its value.
-        return plan.create(key, mode).set(key, 0, value);
+        return transaction.create(key, mode).set(key, 0, value);
     }
 
-    private TransactionBuilder planDelete(NodeState seen) {
-        TransactionBuilder plan =
-                new TransactionBuilder(session.curator()).check(Nodes.parent(key), seen.parent.getVersion());
-        return seen.node.getNumChildren() > 0
-                ? plan.set(key, seen.node.getVersion(), new byte[0])
-                : plan.delete(key, seen.node.getVersion());
+    private TransactionBuilder planDelete(NodeState state) {
+        TransactionBuilder transaction =
+                new TransactionBuilder(session.curator()).check(Nodes.parent(key), state.parent.getVersion());
+        return state.node.getNumChildren() > 0
+                ? transaction.set(key, state.node.getVersion(), new byte[0])
+                : transaction.delete(key, state.node.getVersion());
     }
 
     private List<String> missingParents() throws DcsException, SessionEndedException {
@@ -170,12 +172,12 @@ final class KeyWriter {
     }
 
     /** Commits the transaction. Returns the key's new version (ignore it for a delete), or empty on a conflict. */
-    private Optional<Version> write(TransactionBuilder plan) throws DcsException, SessionEndedException {
+    private Optional<Version> write(TransactionBuilder transaction) throws DcsException, SessionEndedException {
         if (deadline.isOver()) {
             throw new DcsUnavailableException(
                     "could not write " + key + " within " + deadline.timeout().toMillis() + " ms");
         }
-        CuratorEvent event = Replies.await(deadline, session.multi(plan.operations()));
+        CuratorEvent event = Replies.await(deadline, session.multi(transaction.operations()));
         Code code = session.write(event, deadline);
         return switch (code) {
             case OK -> Optional.of(lastVersion(event.getOpResults()));
@@ -190,8 +192,8 @@ final class KeyWriter {
     }
 
     private Optional<Version> nowNotEmpty() throws DcsException, SessionEndedException {
-        NodeState seen = readState();
-        if (seen.node != null && seen.node.getNumChildren() > 0) {
+        NodeState state = readState();
+        if (state.node != null && state.node.getNumChildren() > 0) {
             throw new DcsRefusedException(key + " has child nodes, so ZooKeeper cannot attach it to a lease");
         }
         return Optional.empty();

@@ -32,10 +32,7 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * Returns an inflated server count, because ZooKeeper's client uses ttl divided by this count as its connect
-     * timeout. With the true count of three, one powered-off host could use up a third of the ttl and cost a healthy
-     * primary its lease. Reporting six gives each attempt a sixth of the ttl, by default half of {@code retry_timeout},
-     * which leaves the other half for the next server.
+     * Returns an inflated server count to shorten the connect timeout, which ZooKeeper's client computes as ttl divided by this count. With a count of three, connecting to a powered-off host would take a third of the ttl, and a healthy primary could lose its lease. With a count of six, an attempt takes half of the default {@code retry_timeout}, so there is time to try a second server.
      */
     @Override
     public int size() {
@@ -50,14 +47,14 @@ final class OrderedHosts implements HostProvider {
     @Override
     public InetSocketAddress next(long spinDelayMs) {
         HostPort host;
-        boolean roundOver;
+        boolean allTried;
         synchronized (this) {
             host = hosts.get(next);
             next = (next + 1) % hosts.size();
-            roundOver = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
+            allTried = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
             triedSinceConnected++;
         }
-        if (roundOver && spinDelayMs > 0) {
+        if (allTried && spinDelayMs > 0) {
             try {
                 TimeUnit.MILLISECONDS.sleep(spinDelayMs);
             } catch (InterruptedException e) {

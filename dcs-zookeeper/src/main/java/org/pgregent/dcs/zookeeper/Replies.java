@@ -15,7 +15,7 @@ final class Replies {
     static <T> T await(DcsDeadline deadline, CompletableFuture<T> future) throws DcsIndeterminateException {
         try {
             return future.get(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS);
-        } catch (TimeoutException over) {
+        } catch (TimeoutException timedOut) {
             return null;
         } catch (InterruptedException e) {
             throw DcsDeadline.interrupted(e, "ZooKeeper");

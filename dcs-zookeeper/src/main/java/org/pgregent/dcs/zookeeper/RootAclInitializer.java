@@ -9,7 +9,7 @@ import org.apache.zookeeper.data.ACL;
 /** Applies the agents' ACL to the built-in nodes of embedded servers, which any client may write initially. */
 final class RootAclInitializer {
 
-    private static final List<String> FIRST_NODES = List.of("/", "/zookeeper", "/zookeeper/quota");
+    private static final List<String> BUILT_IN_NODES = List.of("/", "/zookeeper", "/zookeeper/quota");
 
     private final CuratorConnection connection;
     private final List<ACL> acls;
@@ -24,16 +24,17 @@ final class RootAclInitializer {
         if (acls.equals(ZooDefs.Ids.OPEN_ACL_UNSAFE)) {
             return;
         }
-        for (String path : FIRST_NODES) {
+        for (String path : BUILT_IN_NODES) {
             connection
                     .send((client, answer) ->
                             client.getACL().inBackground(answer).forPath(path))
-                    .thenAccept(seen -> restrictIfOpen(path, seen));
+                    .thenAccept(response -> restrictIfOpen(path, response));
         }
     }
 
-    private void restrictIfOpen(String path, CuratorEvent seen) {
-        if (seen.getResultCode() == Code.OK.intValue() && seen.getACLList().equals(ZooDefs.Ids.OPEN_ACL_UNSAFE)) {
+    private void restrictIfOpen(String path, CuratorEvent response) {
+        if (response.getResultCode() == Code.OK.intValue()
+                && response.getACLList().equals(ZooDefs.Ids.OPEN_ACL_UNSAFE)) {
             connection.send((client, answer) ->
                     client.setACL().withACL(acls).inBackground(answer).forPath(path));
         }

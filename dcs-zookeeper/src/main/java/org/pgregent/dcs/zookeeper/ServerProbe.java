@@ -21,7 +21,7 @@ import org.pgregent.dcs.zookeeper.ConnectionDiagnostics.Finding;
 /** Probes each ZooKeeper server once to find out why it cannot be used, and suggests a remedy. */
 final class ServerProbe implements Supplier<Finding> {
 
-    private static final Duration PER_SERVER = Duration.ofSeconds(1);
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(1);
     private static final char TLS_ALERT = 21;
 
     private final ZooKeeperSettings settings;
@@ -42,7 +42,7 @@ final class ServerProbe implements Supplier<Finding> {
 
     private Finding probe(HostPort server) {
         try {
-            String answer = ServerStatus.query(server, tls, Math.toIntExact(PER_SERVER.toMillis()));
+            String answer = ServerStatus.query(server, tls, Math.toIntExact(PROBE_TIMEOUT.toMillis()));
             if (answer.contains("Mode: ")) {
                 return temporary(server + " is serving requests, but has not accepted our session yet");
             }
@@ -60,7 +60,7 @@ final class ServerProbe implements Supplier<Finding> {
         } catch (ConnectException e) {
             return temporary("nothing listens at " + server + ": start the server, or correct " + servers());
         } catch (SocketTimeoutException e) {
-            return temporary("no answer from " + server + " within " + PER_SERVER.toMillis()
+            return temporary("no answer from " + server + " within " + PROBE_TIMEOUT.toMillis()
                     + " ms: check the server and the network"
                     + (tls.isPresent() ? "" : ", or " + useTls() + " if that port requires TLS"));
         } catch (SSLException e) {

@@ -38,14 +38,14 @@ final class Session {
     private final Consumer<Session> connectionListener;
     private final boolean encrypted;
     private final CuratorConnection connection;
-    private final RootAclInitializer tree;
+    private final RootAclInitializer rootAcls;
     private final ConnectionDiagnostics diagnostics;
     private final Heartbeat heartbeat;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
     private volatile boolean connected;
     private volatile boolean ended;
-    private volatile boolean detach;
+    private volatile boolean detached;
     private volatile boolean givenUp;
     private volatile boolean wrongCredentials;
     private volatile long refusedSinceNanos;
@@ -65,13 +65,13 @@ final class Session {
         this.connectionListener = connectionListener;
         this.heartbeat = new Heartbeat(this, settings);
         this.connection = new CuratorConnection(settings, tls, ttl, resumed, this::onEvent);
-        this.tree = new RootAclInitializer(connection, settings.acls());
+        this.rootAcls = new RootAclInitializer(connection, settings.acls());
         connection.start();
         heartbeat.start();
     }
 
     private void onEvent(WatchedEvent event) {
-        if (event.getType() != Watcher.Event.EventType.None || detach) {
+        if (event.getType() != Watcher.Event.EventType.None || detached) {
             return;
         }
         lock.lock();
@@ -105,7 +105,7 @@ final class Session {
             lock.unlock();
         }
         if (connected && settings.ownsTree()) {
-            tree.restrictAccess();
+            rootAcls.restrictAccess();
         }
         connectionListener.accept(this);
     }
@@ -142,7 +142,7 @@ final class Session {
     }
 
     boolean isDetached() {
-        return detach;
+        return detached;
     }
 
     /** Returns whether the client has stopped reconnecting. The session may still be alive on the server. */
@@ -200,7 +200,7 @@ final class Session {
         return new DcsRefusedException("ZooKeeper denied access to " + path + ": " + remedy);
     }
 
-    void whileUnconnected() {
+    void diagnoseConnection() {
         diagnostics.probeIfDue();
     }
 
@@ -224,7 +224,7 @@ final class Session {
         if (ended) {
             throw new SessionEndedException(name());
         }
-        if (detach) {
+        if (detached) {
             throw new DcsUnavailableException("the connection to ZooKeeper was closed");
         }
     }
@@ -275,7 +275,7 @@ final class Session {
         switch (code) {
             case SESSIONEXPIRED -> {
                 // A locally closed handle also returns this code; only an expiry reported by the server counts.
-                if (!detach && connection.isExpiredByServer()) {
+                if (!detached && connection.isExpiredByServer()) {
                     markEnded();
                     throw new SessionEndedException(name());
                 }
@@ -298,33 +298,33 @@ final class Session {
     /** Closes the session on the server. Returns true if the server confirmed that the session no longer exists. */
     boolean closeSession(DcsDeadline deadline) throws DcsException {
         CompletableFuture<Code> answer = connection.closeSession();
-        boolean over;
+        boolean closed;
         try {
-            Code came = Replies.await(deadline, answer);
-            over = came == Code.OK || (came == Code.SESSIONEXPIRED && !detach && connection.isExpiredByServer());
+            Code code = Replies.await(deadline, answer);
+            closed = code == Code.OK || (code == Code.SESSIONEXPIRED && !detached && connection.isExpiredByServer());
         } finally {
             answer.cancel(true);
         }
-        if (over) {
+        if (closed) {
             markEnded();
         }
         detach();
-        return over;
+        return closed;
     }
 
     /** Disconnects without closing the session. Idempotent. A pending DNS lookup can delay the returned future. */
     CompletableFuture<Void> detach() {
         lock.lock();
         try {
-            detach = true;
+            detached = true;
             connected = false;
             changed.signalAll();
         } finally {
             lock.unlock();
         }
         heartbeat.stop();
-        CompletableFuture<Void> gone = connection.disconnect();
+        CompletableFuture<Void> disconnected = connection.disconnect();
         connectionListener.accept(this);
-        return gone;
+        return disconnected;
     }
 }

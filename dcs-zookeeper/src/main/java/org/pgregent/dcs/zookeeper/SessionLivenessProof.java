@@ -5,15 +5,12 @@ import java.time.Duration;
 /**
  * Tracks heartbeats to prove that the ZooKeeper leader has recently reset this session's expiry timer.
  *
- * <p>A committed write alone does not prove that, because a follower reports a session's activity to the leader only
- * when the leader pings it, every half tick. But if heartbeats were less than {@link #maxGap} apart for at least
- * {@link #forwardDelay}, the last reset is at most {@link #slack} old. A committed write then proves that the session
- * lives for its timeout minus the slack, counted from when the write was sent. See
+ * <p>A committed write alone does not prove that, because followers report session activity to the leader only every half {@code tickTime}. But if heartbeats were less than {@link #maxGap} apart for at least {@link #forwardDelay}, the leader reset the timer at most {@link #slack} ago. If a write then commits, the session will live for at least its timeout minus the slack, counted from when the write was sent. See
  * {@code docs/adr/0003-zookeeper-lease.md}.
  */
 final class SessionLivenessProof {
 
-    /** The time allowed for network and scheduling delays of a heartbeat. A shorter ZooKeeper tick replaces it. */
+    /** The allowance for a heartbeat's network and scheduling delays. ZooKeeper's tickTime is used if shorter. */
     private static final Duration MAX_DELAY = Duration.ofSeconds(1);
 
     private final Duration tick;

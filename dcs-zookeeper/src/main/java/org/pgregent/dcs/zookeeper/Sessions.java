@@ -20,7 +20,7 @@ final class Sessions {
 
     private final ZooKeeperSettings settings;
     private final Path stateDir;
-    private final Duration usualTtl;
+    private final Duration defaultTtl;
     private final Watches watches;
     private final Optional<ZooKeeperTls> tls;
     private Session current;
@@ -30,10 +30,10 @@ final class Sessions {
 
     private boolean closed;
 
-    Sessions(ZooKeeperSettings settings, Path stateDir, Duration usualTtl, Watches watches) {
+    Sessions(ZooKeeperSettings settings, Path stateDir, Duration defaultTtl, Watches watches) {
         this.settings = settings;
         this.stateDir = stateDir;
-        this.usualTtl = usualTtl;
+        this.defaultTtl = defaultTtl;
         this.watches = watches;
         this.tls = settings.tls().map(given -> new ZooKeeperTls(given, stateDir, "zookeeper-tls"));
     }
@@ -46,7 +46,7 @@ final class Sessions {
         requireOpen();
         replaceClientIfNeeded();
         if (current == null || current.isEnded() || current.isDetached()) {
-            open(current == null ? usualTtl : current.ttl(), Optional.empty());
+            open(current == null ? defaultTtl : current.ttl(), Optional.empty());
         }
         return current;
     }
@@ -72,8 +72,7 @@ final class Sessions {
     }
 
     /**
-     * Returns whether the session was resumed from the previous agent process and not yet handed out as a lease. Such a
-     * session becomes the lease even if its ttl differs from the requested one, because the node may rely on its keys.
+     * Returns whether the session was resumed from the previous agent process and is not yet granted as a lease. It is granted even if its ttl is not the requested one, because the leader key may still be attached to it.
      */
     synchronized boolean isInherited(Session session) {
         return inheritedSessionId.equals(Optional.of(session.name()));
@@ -116,11 +115,11 @@ final class Sessions {
         if (current == null || current.isEnded() || current.isDetached() || !current.needsNewClient()) {
             return;
         }
-        Session former = current;
-        SavedSession saved = former.saved();
+        Session previous = current;
+        SavedSession saved = previous.saved();
         LOG.info("Reconnecting to ZooKeeper to resume session {}", saved.name());
-        open(former.ttl(), saved.id() == 0 ? Optional.empty() : Optional.of(saved));
-        current.heartbeat().inheritRenewal(former.heartbeat());
+        open(previous.ttl(), saved.id() == 0 ? Optional.empty() : Optional.of(saved));
+        current.heartbeat().inheritRenewal(previous.heartbeat());
     }
 
     private void open(Duration ttl, Optional<SavedSession> resumed) {

@@ -35,11 +35,11 @@ final class Watches {
     void connectionChanged(Session session) {
         if (session.isConnected()) {
             registered.values().stream()
-                    .flatMap(one -> one.keys.stream())
+                    .flatMap(registration -> registration.keys.stream())
                     .distinct()
                     .forEach(key -> set(session, key));
         }
-        registered.values().forEach(one -> one.hint.run());
+        registered.values().forEach(registration -> registration.hint.run());
     }
 
     void set(Session session, Set<String> keys) {
@@ -69,7 +69,7 @@ final class Watches {
 
     private void changed(String path) {
         registered.values().stream()
-                .filter(one -> path == null || one.keys.contains(path))
-                .forEach(one -> one.hint.run());
+                .filter(registration -> path == null || registration.keys.contains(path))
+                .forEach(registration -> registration.hint.run());
     }
 }

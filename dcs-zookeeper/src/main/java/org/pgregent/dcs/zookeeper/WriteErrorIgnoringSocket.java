@@ -14,7 +14,7 @@ final class WriteErrorIgnoringSocket extends Socket {
     @Override
     public OutputStream getOutputStream() throws IOException {
         return new FilterOutputStream(super.getOutputStream()) {
-            private boolean over;
+            private boolean failed;
 
             @Override
             public void write(int b) {
@@ -23,11 +23,11 @@ final class WriteErrorIgnoringSocket extends Socket {
 
             @Override
             public void write(byte[] bytes, int offset, int length) {
-                if (!over) {
+                if (!failed) {
                     try {
                         out.write(bytes, offset, length);
-                    } catch (IOException closedByTheOther) {
-                        over = true;
+                    } catch (IOException closedByPeer) {
+                        failed = true;
                     }
                 }
             }

@@ -111,13 +111,13 @@ public final class ZooKeeperDcs implements Dcs {
             throw DcsDeadline.interrupted(e, "ZooKeeper");
         }
         try {
-            return granted(ttl, deadline);
+            return grantSession(ttl, deadline);
         } finally {
             granting.unlock();
         }
     }
 
-    private Lease granted(Duration ttl, DcsDeadline deadline) throws DcsException {
+    private Lease grantSession(Duration ttl, DcsDeadline deadline) throws DcsException {
         long before = System.nanoTime();
         while (true) {
             Session inUse = sessions.toLease();
@@ -126,23 +126,24 @@ public final class ZooKeeperDcs implements Dcs {
             boolean used = session == inUse;
             try {
                 session.awaitConnected(deadline);
-                Duration given = session.negotiatedTtl();
-                if (!inherited && given.compareTo(ttl) < 0) {
-                    throw new DcsRefusedException("ZooKeeper granted a session timeout of only " + given.toMillis()
-                            + " ms instead of the requested "
-                            + ttl.toMillis()
-                            + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime)"
-                            + " or lower ttl");
+                Duration negotiatedTtl = session.negotiatedTtl();
+                if (!inherited && negotiatedTtl.compareTo(ttl) < 0) {
+                    throw new DcsRefusedException(
+                            "ZooKeeper granted a session timeout of only " + negotiatedTtl.toMillis()
+                                    + " ms instead of the requested "
+                                    + ttl.toMillis()
+                                    + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime)"
+                                    + " or lower ttl");
                 }
                 session.heartbeat().recordRenewal();
-                // Check with a write that the session is alive, unless it has just connected, which proves the same.
+                // A session that connected during this call is alive. Verify an older session with a write.
                 if (session.connectedSinceNanos() - before < 0) {
                     confirm(session, deadline);
                 }
                 session.saved().write(stateDir);
                 sessions.use(session);
                 used = true;
-                return new Lease(session.name(), given, settings.slack());
+                return new Lease(session.name(), negotiatedTtl, settings.slack());
             } catch (SessionEndedException ended) {
                 LOG.info("Opening a new session: {}", ended.getMessage());
             } catch (IOException e) {
@@ -174,7 +175,7 @@ public final class ZooKeeperDcs implements Dcs {
         }
     }
 
-    /** Confirms a renewal with enough heartbeats and a no-op write; see {@link SessionLivenessProof}. */
+    /** Confirms a renewal: waits until the ZooKeeper leader knows of a heartbeat, then commits a no-op write. */
     private static void confirm(Session session, DcsDeadline deadline) throws DcsException, SessionEndedException {
         if (!session.heartbeat().awaitProvable(deadline)) {
             session.awaitConnected(deadline);

@@ -35,13 +35,13 @@ public final class ZooKeeperProvider implements DcsProvider {
         if (embedded.isEmpty()) {
             return client(settings, config);
         }
-        EmbeddedServerSupervisor watch = EmbeddedServerSupervisor.start(embedded.get());
-        return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), watch::close);
+        EmbeddedServerSupervisor supervisor = EmbeddedServerSupervisor.start(embedded.get());
+        return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), supervisor::close);
     }
 
     /** Connects as a client only. It does not start an embedded server, but uses those of the running agents. */
     @Override
-    public Dcs visit(DcsConfig config) throws DcsException {
+    public Dcs connectAsClient(DcsConfig config) throws DcsException {
         Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
         return client(ZooKeeperSettings.parse(config.section(), config.settings(), embedded), config);
     }

@@ -54,10 +54,10 @@ public record ZooKeeperSettings(
             return in.check(new ZooKeeperSettings(
                     section, hosts(in, texts), chroot(in, texts), authData(in), acls(in), tick(in), false, tls));
         }
-        for (String own : List.of("hosts", "set_acls", "auth_data", "tick_time", "use_ssl", "cacert", "cert", "key")) {
-            if (settings.containsKey(own)) {
+        for (String key : List.of("hosts", "set_acls", "auth_data", "tick_time", "use_ssl", "cacert", "cert", "key")) {
+            if (settings.containsKey(key)) {
                 throw in.refused(
-                        own,
+                        key,
                         "cannot be combined with " + section + ".embedded",
                         "embedded servers and the connections to them are configured under " + section + ".embedded");
             }

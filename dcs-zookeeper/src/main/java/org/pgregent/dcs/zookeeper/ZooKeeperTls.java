@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
 public final class ZooKeeperTls {
 
     private static final Logger LOG = LoggerFactory.getLogger(ZooKeeperTls.class);
-    private static final String[] KINDS = {"RSA", "EC", "EdDSA", "DSA"};
+    private static final String[] KEY_TYPES = {"RSA", "EC", "EdDSA", "DSA"};
 
     private final TlsSettings settings;
     private final ReloadingTls tls;
@@ -80,15 +80,15 @@ public final class ZooKeeperTls {
             return;
         }
         X509ExtendedKeyManager keys = tls.keyManager();
-        String own = keys.chooseClientAlias(KINDS, null, null);
-        Certificate[] chain = own == null ? new Certificate[0] : keys.getCertificateChain(own);
+        String alias = keys.chooseClientAlias(KEY_TYPES, null, null);
+        Certificate[] chain = alias == null ? new Certificate[0] : keys.getCertificateChain(alias);
         if (chain.length == 0 || List.of(chain).equals(storedChain)) {
             return;
         }
         try {
             KeyStore store = KeyStore.getInstance("PKCS12");
             store.load(null, null);
-            store.setKeyEntry("own", keys.getPrivateKey(own), password.toCharArray(), chain);
+            store.setKeyEntry("own", keys.getPrivateKey(alias), password.toCharArray(), chain);
             replace(keyStore, out -> store.store(out, password.toCharArray()));
         } catch (GeneralSecurityException e) {
             throw new IOException("could not create a key store from " + settings.at() + ".cert and .key", e);
@@ -129,9 +129,9 @@ public final class ZooKeeperTls {
             throws IOException, GeneralSecurityException {
         StringBuilder pem = new StringBuilder();
         try (SSLSocket socket = connect(server, timeoutMs)) {
-            for (Certificate shown : socket.getSession().getPeerCertificates()) {
+            for (Certificate presented : socket.getSession().getPeerCertificates()) {
                 pem.append("-----BEGIN CERTIFICATE-----\n")
-                        .append(Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(shown.getEncoded()))
+                        .append(Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(presented.getEncoded()))
                         .append("\n-----END CERTIFICATE-----\n");
             }
         }

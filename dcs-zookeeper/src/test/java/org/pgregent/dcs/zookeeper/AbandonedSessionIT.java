@@ -66,8 +66,8 @@ class AbandonedSessionIT {
         try (Dcs dcs = connect(Map.of(), ttl)) {
             Lease lease = dcs.grant(ttl, CALL);
             servers.killAll();
-            long end = System.nanoTime() + ttl.multipliedBy(5).dividedBy(3).toNanos();
-            while (System.nanoTime() - end < 0) {
+            long deadline = System.nanoTime() + ttl.multipliedBy(5).dividedBy(3).toNanos();
+            while (System.nanoTime() - deadline < 0) {
                 assertThatThrownBy(() -> dcs.renew(lease, Duration.ofMillis(500)))
                         .isInstanceOf(DcsException.class);
             }
@@ -90,7 +90,7 @@ class AbandonedSessionIT {
             servers.killAll();
             servers.with("authProvider.1", PROVIDERS + "IPAuthenticationProvider")
                     .started();
-            Ensemble.await("a refusal", () -> {
+            Ensemble.await("the credentials are rejected", () -> {
                 try {
                     return !dcs.renew(lease, CALL);
                 } catch (DcsRefusedException e) {

@@ -45,7 +45,7 @@ public final class ClientMain {
                             Optional.of(lease),
                             Ensemble.WAIT_TIMEOUT)
                     .written()) {
-                throw new IllegalStateException("the key was there");
+                throw new IllegalStateException("the key already exists");
             }
             System.out.println(lease.id());
             while (System.in.read() >= 0) {

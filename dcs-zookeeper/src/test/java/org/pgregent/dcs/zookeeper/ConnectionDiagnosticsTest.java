@@ -15,7 +15,7 @@ import org.pgregent.dcs.zookeeper.ConnectionDiagnostics.Finding;
 @Timeout(60)
 class ConnectionDiagnosticsTest {
 
-    private static final Finding NOBODY_THERE = new Finding(false, "nobody listens");
+    private static final Finding PORT_CLOSED = new Finding(false, "nobody listens");
 
     /** Triggers the diagnostics repeatedly, as the client's heartbeat does, until the condition holds. */
     private static void probeUntil(ConnectionDiagnostics diagnostics, BooleanSupplier condition)
@@ -28,46 +28,46 @@ class ConnectionDiagnosticsTest {
 
     @Test
     void keepsTheFindingUntilTheClientConnects() throws Exception {
-        ConnectionDiagnostics doctor = new ConnectionDiagnostics(() -> NOBODY_THERE);
-        assertThat(doctor.finding()).isEmpty();
-        probeUntil(doctor, () -> doctor.finding().isPresent());
-        assertThat(doctor.finding()).contains(NOBODY_THERE);
-        doctor.connected();
-        assertThat(doctor.finding()).isEmpty();
+        ConnectionDiagnostics diagnostics = new ConnectionDiagnostics(() -> PORT_CLOSED);
+        assertThat(diagnostics.finding()).isEmpty();
+        probeUntil(diagnostics, () -> diagnostics.finding().isPresent());
+        assertThat(diagnostics.finding()).contains(PORT_CLOSED);
+        diagnostics.connected();
+        assertThat(diagnostics.finding()).isEmpty();
     }
 
     @Test
     void discardsAProbeThatFinishesAfterReconnection() throws Exception {
-        CountDownLatch begun = new CountDownLatch(1);
-        Semaphore mayEnd = new Semaphore(0);
-        Semaphore over = new Semaphore(0);
-        ConnectionDiagnostics doctor = new ConnectionDiagnostics(() -> {
-            begun.countDown();
-            mayEnd.acquireUninterruptibly();
-            over.release();
-            return NOBODY_THERE;
+        CountDownLatch started = new CountDownLatch(1);
+        Semaphore mayFinish = new Semaphore(0);
+        Semaphore finished = new Semaphore(0);
+        ConnectionDiagnostics diagnostics = new ConnectionDiagnostics(() -> {
+            started.countDown();
+            mayFinish.acquireUninterruptibly();
+            finished.release();
+            return PORT_CLOSED;
         });
-        probeUntil(doctor, () -> begun.getCount() == 0);
-        doctor.connected();
-        mayEnd.release();
-        over.acquire();
+        probeUntil(diagnostics, () -> started.getCount() == 0);
+        diagnostics.connected();
+        mayFinish.release();
+        finished.acquire();
         // Wait for the second probe to start, which proves that the result of the first probe has been processed.
-        probeUntil(doctor, () -> mayEnd.hasQueuedThreads());
-        assertThat(doctor.finding()).isEmpty();
-        mayEnd.release();
-        probeUntil(doctor, () -> doctor.finding().isPresent());
+        probeUntil(diagnostics, () -> mayFinish.hasQueuedThreads());
+        assertThat(diagnostics.finding()).isEmpty();
+        mayFinish.release();
+        probeUntil(diagnostics, () -> diagnostics.finding().isPresent());
     }
 
     @Test
     void retriesTheProbeIfNoThreadCanBeStarted() throws Exception {
         AtomicBoolean failed = new AtomicBoolean();
-        ConnectionDiagnostics doctor = new ConnectionDiagnostics(() -> NOBODY_THERE, thread -> {
+        ConnectionDiagnostics diagnostics = new ConnectionDiagnostics(() -> PORT_CLOSED, thread -> {
             if (failed.compareAndSet(false, true)) {
                 throw new OutOfMemoryError("unable to create native thread");
             }
             thread.start();
         });
-        assertThatThrownBy(() -> probeUntil(doctor, failed::get)).isInstanceOf(OutOfMemoryError.class);
-        probeUntil(doctor, () -> doctor.finding().isPresent());
+        assertThatThrownBy(() -> probeUntil(diagnostics, failed::get)).isInstanceOf(OutOfMemoryError.class);
+        probeUntil(diagnostics, () -> diagnostics.finding().isPresent());
     }
 }

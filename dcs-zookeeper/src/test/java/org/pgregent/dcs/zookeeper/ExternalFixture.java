@@ -66,9 +66,9 @@ final class ExternalFixture implements DcsFixture {
         return Ensemble.WAIT_TIMEOUT;
     }
 
-    private Dcs connect(String node, List<TcpProxy> through) throws DcsException, IOException {
+    private Dcs connect(String node, List<TcpProxy> proxies) throws DcsException, IOException {
         List<String> hosts = new ArrayList<>(
-                through.stream().map(proxy -> "127.0.0.1:" + proxy.port()).toList());
+                proxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).toList());
         int last = hosts.size() - 1;
         hosts.set(last, hosts.get(last) + chroot);
         Map<String, Object> section = new TreeMap<>(settings);
@@ -78,7 +78,7 @@ final class ExternalFixture implements DcsFixture {
                         "zookeeper",
                         section,
                         node,
-                        Files.createDirectories(servers.folder().resolve("state-" + node)),
+                        Files.createDirectories(servers.workDirectory().resolve("state-" + node)),
                         ttl()));
     }
 

@@ -50,7 +50,7 @@ class ExternalZooKeeperIT {
     private static final Duration CALL = Duration.ofSeconds(25);
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private ZooKeeperServer servers;
 
@@ -62,7 +62,7 @@ class ExternalZooKeeperIT {
     }
 
     private Dcs connect(String host, Map<String, Object> more) throws DcsException, IOException {
-        return connect(host, more, Files.createTempDirectory(folder, "state"));
+        return connect(host, more, Files.createTempDirectory(directory, "state"));
     }
 
     private static Dcs connect(String host, Map<String, Object> more, Path state) throws DcsException {
@@ -92,7 +92,7 @@ class ExternalZooKeeperIT {
      */
     private static void assertEventuallyFailsWith(Class<? extends DcsException> kind, Dcs dcs, String... fragments)
             throws Exception {
-        Ensemble.await("an answer with " + List.of(fragments), () -> {
+        Ensemble.await("an error that contains " + List.of(fragments), () -> {
             try {
                 dcs.readAll("/it", Duration.ofSeconds(2));
                 return false;
@@ -102,7 +102,7 @@ class ExternalZooKeeperIT {
                     matches &= e.getMessage().contains(fragment);
                 }
                 if (matches) {
-                    System.out.println("SAID " + e.getMessage());
+                    System.out.println("Error message: " + e.getMessage());
                     return true;
                 }
                 throw e;
@@ -139,7 +139,7 @@ class ExternalZooKeeperIT {
     void aRestartedClientResumesAnUnexpiredSession() throws Exception {
         startPlainServer();
         String host = servers.hosts().get(0);
-        Path state = Files.createDirectory(folder.resolve("own"));
+        Path state = Files.createDirectory(directory.resolve("own"));
         String first;
         try (Dcs dcs = connect(host, Map.of(), state)) {
             Lease lease = dcs.grant(TTL, CALL);
@@ -160,14 +160,14 @@ class ExternalZooKeeperIT {
         assertThat(file).content().matches(first + " [0-9a-f]{32} 15000\n");
 
         try (Dcs next = connect(host, Map.of(), state)) {
-            Lease taken = next.grant(TTL, CALL);
-            assertThat(taken.id()).isEqualTo(first);
-            assertThat(next.renew(taken, CALL)).isTrue();
+            Lease resumed = next.grant(TTL, CALL);
+            assertThat(resumed.id()).isEqualTo(first);
+            assertThat(next.renew(resumed, CALL)).isTrue();
         }
         try (Dcs observer = connect(host, Map.of())) {
             assertThat(observer.readAll("/it", CALL).get("/it/held")).isPresent();
             Ensemble.await(
-                    "the end of the session nobody took up",
+                    "the session expires because no client resumed it",
                     () -> observer.readAll("/it", CALL).get("/it/held").isEmpty());
         }
         try (Dcs late = connect(host, Map.of(), state)) {
@@ -200,7 +200,7 @@ class ExternalZooKeeperIT {
             other.delay(Duration.ofMillis(1100));
             Map<String, Object> section =
                     Map.of("hosts", List.of("127.0.0.1:" + one.port(), "127.0.0.1:" + other.port()));
-            try (Dcs dcs = new ZooKeeperProvider().connect(new DcsConfig("zookeeper", section, "n1", folder, ttl))) {
+            try (Dcs dcs = new ZooKeeperProvider().connect(new DcsConfig("zookeeper", section, "n1", directory, ttl))) {
                 awaitWritten(dcs, "slowly");
             }
         }
@@ -222,7 +222,7 @@ class ExternalZooKeeperIT {
                     .isInstanceOf(DcsException.class)
                     .isNotInstanceOf(DcsRefusedException.class);
             network.restore();
-            Ensemble.await("a renewal after the suspension", () -> holder.renew(lease, CALL));
+            Ensemble.await("a renewal after reconnecting", () -> holder.renew(lease, CALL));
             assertThat(observer.readAll("/it", CALL)
                             .get("/it/held")
                             .orElseThrow()
@@ -231,13 +231,13 @@ class ExternalZooKeeperIT {
 
             network.drop();
             Ensemble.await(
-                    "the end of the session",
+                    "the session expires",
                     () -> observer.readAll("/it", CALL).get("/it/held").isEmpty());
             assertThatThrownBy(() -> holder.renew(lease, Duration.ofSeconds(1)))
-                    .as("over, but nobody has told")
+                    .as("the disconnected client cannot know that its session has expired")
                     .isInstanceOf(DcsUnavailableException.class);
             network.restore();
-            Ensemble.await("the word that it is over", () -> !holder.renew(lease, CALL));
+            Ensemble.await("the client learns that its session has expired", () -> !holder.renew(lease, CALL));
         }
     }
 
@@ -249,14 +249,14 @@ class ExternalZooKeeperIT {
         Map<String, Object> known = Map.of("auth_data", Map.of("digest", "agent:secret"), "set_acls", acls);
         try (Dcs dcs = connect(servers.hosts().get(0), known);
                 Dcs stranger = connect(servers.hosts().get(0), Map.of());
-                Dcs mistaken = connect(
+                Dcs wrongPassword = connect(
                         servers.hosts().get(0),
                         Map.of("auth_data", Map.of("digest", "agent:wrong"), "set_acls", acls));
                 Dcs unknownScheme =
                         connect(servers.hosts().get(0), Map.of("auth_data", Map.of("nosuch", "agent:secret")))) {
             assertThat(put(dcs, "/it/a", "1").written()).isTrue();
             assertThat(put(dcs, "/it/a", "2").written()).isTrue();
-            for (Dcs other : List.of(stranger, mistaken)) {
+            for (Dcs other : List.of(stranger, wrongPassword)) {
                 assertThatThrownBy(() -> other.readAll("/it", CALL))
                         .isInstanceOf(DcsRefusedException.class)
                         .hasMessageContainingAll("/it", "zookeeper.auth_data");
@@ -264,7 +264,7 @@ class ExternalZooKeeperIT {
                         .isInstanceOf(DcsRefusedException.class)
                         .hasMessageContainingAll("/it", "zookeeper.auth_data");
             }
-            Ensemble.await("a refusal of the scheme", () -> {
+            Ensemble.await("the unknown authentication scheme is rejected", () -> {
                 try {
                     unknownScheme.readAll("/it", CALL);
                     return false;
@@ -311,12 +311,12 @@ class ExternalZooKeeperIT {
     @Test
     void anUnreachableServerIsNamed() throws Exception {
         startPlainServer();
-        int nobody = org.pgregent.dcs.testkit.FreePorts.take();
-        try (Dcs dcs = connect("127.0.0.1:" + nobody, Map.of())) {
+        int closedPort = org.pgregent.dcs.testkit.FreePorts.take();
+        try (Dcs dcs = connect("127.0.0.1:" + closedPort, Map.of())) {
             assertEventuallyFailsWith(
                     DcsUnavailableException.class,
                     dcs,
-                    "127.0.0.1:" + nobody,
+                    "127.0.0.1:" + closedPort,
                     "nothing listens",
                     "zookeeper.hosts",
                     "start the server");
@@ -341,19 +341,18 @@ class ExternalZooKeeperIT {
     @Test
     void reportsTheCauseOfTlsFailures() throws Exception {
         servers = ZooKeeperServer.of(1);
-        TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
-        TestCertificates stranger = TestCertificates.in(folder.resolve("other-ca"));
-        TestCertificates.Issued agent = authority.issue("agent");
+        TestCertificates ca = TestCertificates.in(directory.resolve("ca"));
+        TestCertificates stranger = TestCertificates.in(directory.resolve("other-ca"));
+        TestCertificates.Issued agent = ca.issue("agent");
         TestCertificates.Issued foreign = stranger.issue("foreign");
-        servers.withTls(authority, authority.issue("zk", "IP:127.0.0.1"), "need")
-                .started();
+        servers.withTls(ca, ca.issue("zk", "IP:127.0.0.1"), "need").started();
         String secure = servers.secureHosts().get(0);
-        Map<String, Object> right = tls(authority.ca(), agent);
+        Map<String, Object> valid = tls(ca.ca(), agent);
 
-        try (Dcs dcs = connect(secure, right)) {
+        try (Dcs dcs = connect(secure, valid)) {
             awaitWritten(dcs, "1");
         }
-        try (Dcs dcs = connect(secure, with(right, "cacert", stranger.ca().toString()))) {
+        try (Dcs dcs = connect(secure, with(valid, "cacert", stranger.ca().toString()))) {
             assertEventuallyFailsWith(
                     DcsRefusedException.class,
                     dcs,
@@ -361,14 +360,14 @@ class ExternalZooKeeperIT {
                     stranger.ca().toString(),
                     secure);
         }
-        try (Dcs dcs = connect("localhost:" + servers.securePort(1), right)) {
+        try (Dcs dcs = connect("localhost:" + servers.securePort(1), valid)) {
             assertEventuallyFailsWith(
                     DcsRefusedException.class, dcs, "zookeeper.hosts", "localhost", "does not match the host name");
         }
-        try (Dcs dcs = connect(secure, tls(authority.ca(), foreign))) {
+        try (Dcs dcs = connect(secure, tls(ca.ca(), foreign))) {
             assertEventuallyFailsWith(DcsRefusedException.class, dcs, "zookeeper.cert", "zookeeper.key", secure);
         }
-        try (Dcs dcs = connect(servers.hosts().get(0), right)) {
+        try (Dcs dcs = connect(servers.hosts().get(0), valid)) {
             assertEventuallyFailsWith(DcsUnavailableException.class, dcs, "zookeeper.use_ssl", "secureClientPort");
         }
         try (Dcs dcs = connect(secure, Map.of())) {
@@ -383,11 +382,10 @@ class ExternalZooKeeperIT {
     @Test
     void decryptsAnEncryptedKeyAndReloadsCertificates() throws Exception {
         servers = ZooKeeperServer.of(1);
-        TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
-        TestCertificates.Issued agent = authority.issue("agent");
-        servers.withTls(authority, authority.issue("zk", "IP:127.0.0.1"), "need")
-                .started();
-        Path encrypted = folder.resolve("encrypted.key");
+        TestCertificates ca = TestCertificates.in(directory.resolve("ca"));
+        TestCertificates.Issued agent = ca.issue("agent");
+        servers.withTls(ca, ca.issue("zk", "IP:127.0.0.1"), "need").started();
+        Path encrypted = directory.resolve("encrypted.key");
         Process openssl = new ProcessBuilder(
                         "openssl",
                         "pkcs8",
@@ -401,17 +399,17 @@ class ExternalZooKeeperIT {
                 .inheritIO()
                 .start();
         assertThat(openssl.waitFor()).isZero();
-        Map<String, Object> right =
-                with(with(tls(authority.ca(), agent), "key", encrypted.toString()), "key_password", "open sesame");
-        assertThatThrownBy(() -> connect(servers.secureHosts().get(0), with(right, "key_password", "close sesame")))
+        Map<String, Object> valid =
+                with(with(tls(ca.ca(), agent), "key", encrypted.toString()), "key_password", "open sesame");
+        assertThatThrownBy(() -> connect(servers.secureHosts().get(0), with(valid, "key_password", "close sesame")))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContainingAll("zookeeper.key", "key_password")
                 .hasMessageNotContaining("sesame");
         try (TcpProxy network = new TcpProxy(servers.securePort(1));
-                Dcs dcs = connect("127.0.0.1:" + network.port(), right)) {
+                Dcs dcs = connect("127.0.0.1:" + network.port(), valid)) {
             awaitWritten(dcs, "1");
             // Replace the certificate and key files, then force a reconnection, which should use the new files.
-            TestCertificates.Issued next = authority.issue("agent-next");
+            TestCertificates.Issued next = ca.issue("agent-next");
             Files.copy(next.certificate(), agent.certificate(), java.nio.file.StandardCopyOption.REPLACE_EXISTING);
             Files.delete(encrypted);
             Files.copy(next.key(), encrypted);
@@ -421,12 +419,12 @@ class ExternalZooKeeperIT {
         }
     }
 
-    private static Map<String, Object> tls(Path authority, TestCertificates.Issued own) {
+    private static Map<String, Object> tls(Path ca, TestCertificates.Issued own) {
         return Map.of(
                 "use_ssl",
                 true,
                 "cacert",
-                authority.toString(),
+                ca.toString(),
                 "cert",
                 own.certificate().toString(),
                 "key",

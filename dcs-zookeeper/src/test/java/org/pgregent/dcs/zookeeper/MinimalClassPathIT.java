@@ -22,28 +22,27 @@ import org.pgregent.dcs.testkit.TestCertificates;
 class MinimalClassPathIT {
 
     @Test
-    void tlsWorksWithOnlyTheModulesOwnDependencies(@TempDir Path folder) throws Exception {
+    void tlsWorksWithOnlyTheModulesOwnDependencies(@TempDir Path directory) throws Exception {
         // The build writes classpath.txt, which lists this module's runtime dependencies without the test dependencies.
         Path target = Path.of("target").toAbsolutePath();
         String libraries = Files.readString(target.resolve("classpath.txt")).strip();
         assertThat(libraries)
                 .contains("netty-handler")
                 .doesNotContain("jetcd", "grpc-", "consul", "junit", "assertj", "testcontainers", "tests.jar");
-        TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
-        TestCertificates.Issued own = authority.issue("agent", "IP:127.0.0.1");
+        TestCertificates ca = TestCertificates.in(directory.resolve("ca"));
+        TestCertificates.Issued own = ca.issue("agent", "IP:127.0.0.1");
         List<Integer> ports = FreePorts.take(3);
-        Path log = folder.resolve("alone.log");
+        Path log = directory.resolve("alone.log");
         try (ZooKeeperServer server = ZooKeeperServer.of(1)) {
-            server.withTls(authority, authority.issue("zk", "IP:127.0.0.1"), "need")
-                    .started();
-            Process alone = new ProcessBuilder(
+            server.withTls(ca, ca.issue("zk", "IP:127.0.0.1"), "need").started();
+            Process process = new ProcessBuilder(
                             Path.of(System.getProperty("java.home"), "bin", "java")
                                     .toString(),
                             "-cp",
                             libraries + ":" + target.resolve("classes") + ":" + target.resolve("test-classes"),
                             MinimalClassPathMain.class.getName(),
-                            folder.toString(),
-                            authority.ca().toString(),
+                            directory.toString(),
+                            ca.ca().toString(),
                             own.certificate().toString(),
                             own.key().toString(),
                             server.secureHosts().get(0),
@@ -52,13 +51,13 @@ class MinimalClassPathIT {
                     .redirectOutput(log.toFile())
                     .start();
             try {
-                assertThat(alone.waitFor(240, TimeUnit.SECONDS))
+                assertThat(process.waitFor(240, TimeUnit.SECONDS))
                         .as(Files.readString(log))
                         .isTrue();
             } finally {
-                alone.destroyForcibly();
+                process.destroyForcibly();
             }
-            assertThat(alone.exitValue()).as(Files.readString(log)).isZero();
+            assertThat(process.exitValue()).as(Files.readString(log)).isZero();
             assertThat(log)
                     .content()
                     .contains("outside: written and read", "embedded: written and read")

@@ -33,19 +33,19 @@ final class MinimalClassPathMain {
      *     and the embedded server's address
      */
     public static void main(String[] args) throws Exception {
-        Path folder = Path.of(args[0]);
+        Path directory = Path.of(args[0]);
         Map<String, Object> tls = Map.of("cacert", args[1], "cert", args[2], "key", args[3]);
         DcsProvider provider = ServiceLoader.load(DcsProvider.class).findFirst().orElseThrow();
 
-        Map<String, Object> outside = new HashMap<>(tls);
-        outside.putAll(Map.of("use_ssl", true, "hosts", List.of(args[4]), "tick_time", 500));
-        writeAndRead(provider, outside, folder.resolve("outside"));
+        Map<String, Object> external = new HashMap<>(tls);
+        external.putAll(Map.of("use_ssl", true, "hosts", List.of(args[4]), "tick_time", 500));
+        writeAndRead(provider, external, directory.resolve("outside"));
         System.out.println("outside: written and read");
 
         Map<String, Object> embedded = new HashMap<>(tls);
         embedded.putAll(
-                Map.of("id", 1, "data_dir", folder.resolve("data").toString(), "servers", Map.of("1", args[5])));
-        writeAndRead(provider, Map.of("embedded", embedded), folder.resolve("embedded"));
+                Map.of("id", 1, "data_dir", directory.resolve("data").toString(), "servers", Map.of("1", args[5])));
+        writeAndRead(provider, Map.of("embedded", embedded), directory.resolve("embedded"));
         System.out.println("embedded: written and read");
         System.exit(0);
     }
@@ -62,19 +62,19 @@ final class MinimalClassPathMain {
                             .orElseThrow()
                             .text()
                             .equals("alone")) {
-                throw new IllegalStateException("not what was written");
+                throw new IllegalStateException("the write failed or a different value was read back");
             }
         }
     }
 
     /** Requests a lease and retries while the server is unavailable, because it may still be starting. */
     private static Lease grantWithRetry(Dcs dcs) throws DcsException {
-        long end = System.nanoTime() + Duration.ofSeconds(90).toNanos();
+        long deadline = System.nanoTime() + Duration.ofSeconds(90).toNanos();
         while (true) {
             try {
                 return dcs.grant(TTL, CALL);
             } catch (DcsUnavailableException notYet) {
-                if (System.nanoTime() - end > 0) {
+                if (System.nanoTime() - deadline > 0) {
                     throw notYet;
                 }
             }

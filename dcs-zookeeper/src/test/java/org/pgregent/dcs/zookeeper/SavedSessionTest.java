@@ -55,9 +55,9 @@ class SavedSessionTest {
     @Test
     void aMissingOrDamagedFileGivesNoSession() throws Exception {
         assertThat(SavedSession.read(dir)).isEmpty();
-        for (String ruin : new String[] {"", "zz 00 1", "1 0 1", "1 00", "1 00 x", "1 00 1 1"}) {
-            Files.writeString(dir.resolve("zookeeper.session"), ruin);
-            assertThat(SavedSession.read(dir)).as(ruin).isEmpty();
+        for (String damaged : new String[] {"", "zz 00 1", "1 0 1", "1 00", "1 00 x", "1 00 1 1"}) {
+            Files.writeString(dir.resolve("zookeeper.session"), damaged);
+            assertThat(SavedSession.read(dir)).as(damaged).isEmpty();
         }
     }
 }

@@ -25,12 +25,12 @@ import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 class ServerProbeTest {
 
     @TempDir
-    private java.nio.file.Path folder;
+    private java.nio.file.Path directory;
 
     private String diagnose(Map<String, Object> section) throws DcsRefusedException {
         ZooKeeperSettings settings =
                 ZooKeeperSettings.parse("zookeeper", section, EmbeddedSettings.parse("zookeeper", section));
-        return new ServerProbe(settings, settings.tls().map(given -> new ZooKeeperTls(given, folder, "tls")))
+        return new ServerProbe(settings, settings.tls().map(given -> new ZooKeeperTls(given, directory, "tls")))
                 .get()
                 .text();
     }
@@ -48,10 +48,12 @@ class ServerProbeTest {
 
     @Test
     void reportsAClosedPort() throws Exception {
-        int nobody = FreePorts.take();
-        assertThat(diagnose(external(nobody))).contains("127.0.0.1:" + nobody).endsWith("correct zookeeper.hosts");
-        assertThat(diagnose(embedded(nobody, Map.of())))
-                .contains("127.0.0.1:" + nobody)
+        int closedPort = FreePorts.take();
+        assertThat(diagnose(external(closedPort)))
+                .contains("127.0.0.1:" + closedPort)
+                .endsWith("correct zookeeper.hosts");
+        assertThat(diagnose(embedded(closedPort, Map.of())))
+                .contains("127.0.0.1:" + closedPort)
                 .endsWith("correct zookeeper.embedded.servers");
     }
 
@@ -67,10 +69,10 @@ class ServerProbeTest {
 
     @Test
     void reportsAServerWithoutTls() throws Exception {
-        TestCertificates authority = TestCertificates.in(folder.resolve("ca"));
-        TestCertificates.Issued own = authority.issue("own", "IP:127.0.0.1");
+        TestCertificates ca = TestCertificates.in(directory.resolve("ca"));
+        TestCertificates.Issued own = ca.issue("own", "IP:127.0.0.1");
         Map<String, Object> files = Map.of(
-                "cacert", authority.ca().toString(),
+                "cacert", ca.ca().toString(),
                 "cert", own.certificate().toString(),
                 "key", own.key().toString());
         try (ServerSocket server = startClosingServer()) {

@@ -11,7 +11,7 @@ class SessionLivenessProofTest {
 
     private static final Duration TICK = Duration.ofMillis(1000);
 
-    private final SessionLivenessProof touches = new SessionLivenessProof(TICK);
+    private final SessionLivenessProof proof = new SessionLivenessProof(TICK);
 
     private static long ms(long millis) {
         return Duration.ofMillis(millis).toNanos();
@@ -19,50 +19,50 @@ class SessionLivenessProofTest {
 
     @Test
     void provesNothingAtFirst() {
-        assertThat(touches.untilProofNanos(ms(0))).isPositive();
+        assertThat(proof.untilProofNanos(ms(0))).isPositive();
     }
 
     @Test
     void provesLivenessOnceTheFirstRequestMustHaveReachedTheLeader() {
-        touches.answered(ms(0), ms(10));
-        touches.answered(ms(500), ms(510));
-        touches.answered(ms(1000), ms(1010));
-        touches.answered(ms(1500), ms(1501));
-        assertThat(touches.untilProofNanos(ms(1509))).isEqualTo(ms(1));
-        assertThat(touches.untilProofNanos(ms(1510))).isZero();
+        proof.answered(ms(0), ms(10));
+        proof.answered(ms(500), ms(510));
+        proof.answered(ms(1000), ms(1010));
+        proof.answered(ms(1500), ms(1501));
+        assertThat(proof.untilProofNanos(ms(1509))).isEqualTo(ms(1));
+        assertThat(proof.untilProofNanos(ms(1510))).isZero();
     }
 
     @Test
     void aGapBreaksTheChain() {
-        touches.answered(ms(0), ms(10));
-        touches.answered(ms(900), ms(910));
-        touches.answered(ms(2000), ms(2010));
-        assertThat(touches.untilProofNanos(ms(2100))).isEqualTo(ms(1410));
+        proof.answered(ms(0), ms(10));
+        proof.answered(ms(900), ms(910));
+        proof.answered(ms(2000), ms(2010));
+        assertThat(proof.untilProofNanos(ms(2100))).isEqualTo(ms(1410));
     }
 
     @Test
     void aSlowResponseBreaksTheChain() {
-        touches.answered(ms(0), ms(10));
-        touches.answered(ms(900), ms(1001));
-        assertThat(touches.untilProofNanos(ms(1600))).isPositive();
+        proof.answered(ms(0), ms(10));
+        proof.answered(ms(900), ms(1001));
+        assertThat(proof.untilProofNanos(ms(1600))).isPositive();
     }
 
     @Test
     void aPauseOfThisProcessBreaksTheChain() {
-        touches.answered(ms(0), ms(10));
-        touches.answered(ms(800), ms(810));
-        touches.answered(ms(1600), ms(1610));
-        assertThat(touches.untilProofNanos(ms(1700))).isNotPositive();
-        assertThat(touches.untilProofNanos(ms(20_000))).isPositive();
+        proof.answered(ms(0), ms(10));
+        proof.answered(ms(800), ms(810));
+        proof.answered(ms(1600), ms(1610));
+        assertThat(proof.untilProofNanos(ms(1700))).isNotPositive();
+        assertThat(proof.untilProofNanos(ms(20_000))).isPositive();
     }
 
     @Test
     void aNewConnectionResetsTheProof() {
-        touches.answered(ms(0), ms(10));
-        touches.answered(ms(900), ms(910));
-        touches.answered(ms(1600), ms(1610));
-        touches.reset();
-        assertThat(touches.untilProofNanos(ms(1700))).isPositive();
+        proof.answered(ms(0), ms(10));
+        proof.answered(ms(900), ms(910));
+        proof.answered(ms(1600), ms(1610));
+        proof.reset();
+        assertThat(proof.untilProofNanos(ms(1700))).isPositive();
     }
 
     /**
@@ -76,7 +76,7 @@ class SessionLivenessProofTest {
         Random random = new Random(7);
         int proofs = 0;
         for (int run = 0; run < 200; run++) {
-            SessionLivenessProof tried = new SessionLivenessProof(TICK);
+            SessionLivenessProof candidate = new SessionLivenessProof(TICK);
             ArrayDeque<long[]> inFlight = new ArrayDeque<>();
             long known = Long.MIN_VALUE;
             long now = ms(1);
@@ -84,19 +84,19 @@ class SessionLivenessProofTest {
                 now += ms(random.nextInt(random.nextInt(20) == 0 ? 3000 : 400));
                 long sent = now;
                 now += ms(random.nextInt(random.nextInt(20) == 0 ? 1500 : 50));
-                long touched = sent + (long) (random.nextDouble() * (now - sent));
-                inFlight.add(new long[] {touched, touched + (long) (random.nextDouble() * ms(1500))});
-                tried.answered(sent, now);
+                long arrived = sent + (long) (random.nextDouble() * (now - sent));
+                inFlight.add(new long[] {arrived, arrived + (long) (random.nextDouble() * ms(1500))});
+                candidate.answered(sent, now);
                 now += ms(random.nextInt(300));
-                long asked = now;
-                if (tried.untilProofNanos(asked) <= 0) {
+                long checked = now;
+                if (candidate.untilProofNanos(checked) <= 0) {
                     proofs++;
-                    for (long[] touch : inFlight) {
-                        if (touch[1] <= asked) {
-                            known = Math.max(known, touch[0]);
+                    for (long[] heartbeat : inFlight) {
+                        if (heartbeat[1] <= checked) {
+                            known = Math.max(known, heartbeat[0]);
                         }
                     }
-                    assertThat(asked - known)
+                    assertThat(checked - known)
                             .isLessThanOrEqualTo(
                                     SessionLivenessProof.slack(TICK).toNanos());
                 }

@@ -17,10 +17,10 @@ class TlsZooKeeperContractIT extends DcsContract {
     @Override
     protected DcsFixture openFixture() throws Exception {
         ZooKeeperServer servers = ZooKeeperServer.of(1);
-        TestCertificates authority = TestCertificates.in(servers.folder().resolve("tls"));
-        TestCertificates.Issued server = authority.issue("zk1", "IP:127.0.0.1");
-        TestCertificates.Issued agent = authority.issue("agent");
-        servers.withTls(authority, server, "need").started();
+        TestCertificates ca = TestCertificates.in(servers.workDirectory().resolve("tls"));
+        TestCertificates.Issued server = ca.issue("zk1", "IP:127.0.0.1");
+        TestCertificates.Issued agent = ca.issue("agent");
+        servers.withTls(ca, server, "need").started();
         return new ExternalFixture(
                 servers,
                 true,
@@ -29,7 +29,7 @@ class TlsZooKeeperContractIT extends DcsContract {
                         "use_ssl",
                         true,
                         "cacert",
-                        authority.ca().toString(),
+                        ca.ca().toString(),
                         "cert",
                         agent.certificate().toString(),
                         "key",

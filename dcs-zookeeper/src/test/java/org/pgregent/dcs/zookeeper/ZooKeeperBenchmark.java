@@ -42,14 +42,14 @@ final class ZooKeeperBenchmark {
         for (int size : new int[] {1, 3}) {
             try (ZooKeeperServer servers = ZooKeeperServer.of(size).started();
                     Dcs dcs = connectExternal(servers)) {
-                measureLatencies("outside, " + size, dcs, dcs.grant(TTL, Ensemble.WAIT_TIMEOUT));
+                measureLatencies("external, " + size, dcs, dcs.grant(TTL, Ensemble.WAIT_TIMEOUT));
             }
         }
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET)).withTls()) {
             ensemble.startAll();
             ensemble.awaitAllServing();
             try (Dcs dcs = ensemble.connect("figures", TTL)) {
-                measureLatencies("embedded in TLS, 3", dcs, dcs.grant(TTL, Ensemble.WAIT_TIMEOUT));
+                measureLatencies("embedded with TLS, 3", dcs, dcs.grant(TTL, Ensemble.WAIT_TIMEOUT));
             }
         }
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET))) {
@@ -72,7 +72,7 @@ final class ZooKeeperBenchmark {
                         "zookeeper",
                         Map.of("hosts", servers.hosts(), "tick_time", 500),
                         "figures",
-                        Files.createDirectories(servers.folder().resolve("figures")),
+                        Files.createDirectories(servers.workDirectory().resolve("figures")),
                         TTL));
     }
 
@@ -129,7 +129,7 @@ final class ZooKeeperBenchmark {
                         .get("/service/main/leader")
                         .isPresent());
                 System.out.printf(
-                        "lease of %d ms, safe for %d: seen to be gone %d ms after its last renewal (%s)%n",
+                        "lease of %d ms, safe for %d ms: expiry observed %d ms after its last renewal (%s)%n",
                         lease.ttl().toMillis(),
                         lease.safeTtl().toMillis(),
                         (System.nanoTime() - renewed) / 1_000_000,
@@ -179,7 +179,9 @@ final class ZooKeeperBenchmark {
                                         "id",
                                         3,
                                         "data_dir",
-                                        ensemble.folder().resolve("peer3").toString(),
+                                        ensemble.workDirectory()
+                                                .resolve("peer3")
+                                                .toString(),
                                         "secret",
                                         Ensemble.SECRET,
                                         "servers",

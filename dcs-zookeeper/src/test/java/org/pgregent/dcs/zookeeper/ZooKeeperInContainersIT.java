@@ -47,7 +47,7 @@ class ZooKeeperInContainersIT extends DcsContractInContainers {
 
         private static final int CLIENTS = 2181;
 
-        private final Path folder = Files.createTempDirectory("pgregent-zookeeper-containers");
+        private final Path directory = Files.createTempDirectory("pgregent-zookeeper-containers");
 
         Containers(int members) throws IOException {
             super(CLIENTS);
@@ -74,7 +74,7 @@ class ZooKeeperInContainersIT extends DcsContractInContainers {
 
         @Override
         public Set<Ability> abilities() {
-            return EnumSet.of(Ability.FREEZE, Ability.TAKES_UP_FORMER_LEASE);
+            return EnumSet.of(Ability.FREEZE, Ability.RESUMES_PREVIOUS_LEASE);
         }
 
         @Override
@@ -94,7 +94,7 @@ class ZooKeeperInContainersIT extends DcsContractInContainers {
                             "zookeeper",
                             Map.of("hosts", addresses(), "tick_time", 500),
                             node,
-                            Files.createDirectories(folder.resolve(node)),
+                            Files.createDirectories(directory.resolve(node)),
                             ttl()));
         }
 
@@ -111,7 +111,7 @@ class ZooKeeperInContainersIT extends DcsContractInContainers {
         @Override
         public void close() throws IOException {
             super.close();
-            try (Stream<Path> files = Files.walk(folder)) {
+            try (Stream<Path> files = Files.walk(directory)) {
                 for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                     Files.delete(file);
                 }

@@ -36,15 +36,15 @@ public final class ZooKeeperServer implements AutoCloseable {
     /** The proxies for quorum and election traffic from one server to another. */
     private record PeerLink(int from, int to, TcpProxy peer, TcpProxy election) {}
 
-    private final Path folder;
+    private final Path directory;
     private final List<Ports> ports = new ArrayList<>();
     private final List<Optional<ServerProcess>> processes = new ArrayList<>();
     private final List<PeerLink> links = new ArrayList<>();
     private final Map<String, String> settings = new LinkedHashMap<>();
     private Optional<TestCertificates.Issued> certificate = Optional.empty();
 
-    private ZooKeeperServer(Path folder, int size) throws IOException {
-        this.folder = folder;
+    private ZooKeeperServer(Path directory, int size) throws IOException {
+        this.directory = directory;
         List<Integer> free = FreePorts.take(size * 4);
         for (int i = 0; i < size; i++) {
             ports.add(new Ports(free.get(4 * i), free.get(4 * i + 1), free.get(4 * i + 2), free.get(4 * i + 3)));
@@ -87,8 +87,8 @@ public final class ZooKeeperServer implements AutoCloseable {
                 .with("ssl.keyStore.type", "PEM");
     }
 
-    public Path folder() {
-        return folder;
+    public Path workDirectory() {
+        return directory;
     }
 
     public int size() {
@@ -133,10 +133,10 @@ public final class ZooKeeperServer implements AutoCloseable {
         if (!Files.isReadable(JAR)) {
             throw new IOException(JAR + " is missing: install Debian's package zookeeper (bin/test does)");
         }
-        Path own = Files.createDirectories(folder.resolve("server" + server));
-        Path data = Files.createDirectories(own.resolve("data"));
+        Path serverDir = Files.createDirectories(directory.resolve("server" + server));
+        Path data = Files.createDirectories(serverDir.resolve("data"));
         Files.writeString(data.resolve("myid"), server + "\n");
-        Files.writeString(own.resolve("zoo.cfg"), configuration(server, own, data));
+        Files.writeString(serverDir.resolve("zoo.cfg"), configuration(server, serverDir, data));
         List<String> command = List.of(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:+UseSerialGC",
@@ -145,8 +145,8 @@ public final class ZooKeeperServer implements AutoCloseable {
                 "-cp",
                 classPath(),
                 MAIN,
-                own.resolve("zoo.cfg").toString());
-        processes.set(server - 1, Optional.of(ServerProcess.start("zookeeper" + server, own, command)));
+                serverDir.resolve("zoo.cfg").toString());
+        processes.set(server - 1, Optional.of(ServerProcess.start("zookeeper" + server, serverDir, command)));
     }
 
     /**
@@ -161,7 +161,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         return path.toString();
     }
 
-    private String configuration(int server, Path own, Path data) throws IOException {
+    private String configuration(int server, Path serverDir, Path data) throws IOException {
         Ports at = ports.get(server - 1);
         StringBuilder text = new StringBuilder();
         settings.forEach(
@@ -169,7 +169,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         text.append("dataDir=").append(data).append('\n');
         text.append("clientPort=").append(at.client).append("\nclientPortAddress=127.0.0.1\n");
         if (certificate.isPresent()) {
-            Path both = own.resolve("both.pem");
+            Path both = serverDir.resolve("both.pem");
             Files.writeString(
                     both,
                     Files.readString(certificate.get().key())
@@ -220,10 +220,10 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     public void awaitServing(int server) throws InterruptedException, IOException {
         HostPort at = new HostPort("127.0.0.1", clientPort(server));
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         while (ServerStatus.of(at, Optional.empty(), Duration.ofSeconds(1)) != ServerStatus.SERVING) {
             ServerProcess process = process(server);
-            if (!process.alive() || System.nanoTime() - end > 0) {
+            if (!process.alive() || System.nanoTime() - deadline > 0) {
                 throw new IOException("ZooKeeper server " + server + " does not serve:\n" + process.log());
             }
             TimeUnit.MILLISECONDS.sleep(50);
@@ -232,8 +232,8 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     /** Waits until a server reports that it is the leader (or standalone), and returns its number. */
     public int leader() throws InterruptedException, IOException {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
-        while (System.nanoTime() - end < 0) {
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        while (System.nanoTime() - deadline < 0) {
             for (int server = 1; server <= size(); server++) {
                 if (mode(server).equals("leader") || mode(server).equals("standalone")) {
                     return server;
@@ -241,7 +241,7 @@ public final class ZooKeeperServer implements AutoCloseable {
             }
             TimeUnit.MILLISECONDS.sleep(50);
         }
-        throw new IOException("no server leads");
+        throw new IOException("no ZooKeeper leader was elected");
     }
 
     private String mode(int server) {
@@ -290,7 +290,7 @@ public final class ZooKeeperServer implements AutoCloseable {
             link.peer.close();
             link.election.close();
         }
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             files.sorted(Comparator.reverseOrder()).forEach(path -> {
                 try {
                     Files.delete(path);

@@ -227,13 +227,14 @@ class ZooKeeperSettingsTest {
 
     /** Validating the configuration must not start an embedded server or create its data directory. */
     @Test
-    void validationStartsNoServer(@TempDir Path folder) throws Exception {
-        Path data = folder.resolve("data");
+    void validationStartsNoServer(@TempDir Path directory) throws Exception {
+        Path data = directory.resolve("data");
         int port = FreePorts.take();
         Map<String, Object> embedded =
                 Map.of("id", 1, "data_dir", data.toString(), "servers", Map.of(1, "127.0.0.1:1:2:" + port));
         new ZooKeeperProvider()
-                .check(new DcsConfig("zookeeper", Map.of("embedded", embedded), "n1", folder, Duration.ofSeconds(30)));
+                .check(new DcsConfig(
+                        "zookeeper", Map.of("embedded", embedded), "n1", directory, Duration.ofSeconds(30)));
         assertThat(data).doesNotExist();
         assertThatThrownBy(() -> new Socket(InetAddress.getLoopbackAddress(), port).close())
                 .isInstanceOf(ConnectException.class);

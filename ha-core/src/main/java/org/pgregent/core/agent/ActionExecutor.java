@@ -43,7 +43,7 @@ final class ActionExecutor {
     private final LeaseKeeper lease;
     private final PeerKeeper peers;
     private final FailsafeKeeper failsafe;
-    private final PostgresTasks work;
+    private final PostgresTasks postgresTasks;
     private final PendingRequests requests;
     private Optional<String> claim = Optional.empty();
     private Optional<ExitStatus> exitStatus = Optional.empty();
@@ -56,7 +56,7 @@ final class ActionExecutor {
             LeaseKeeper lease,
             PeerKeeper peers,
             FailsafeKeeper failsafe,
-            PostgresTasks work,
+            PostgresTasks postgresTasks,
             PendingRequests requests) {
         this.local = local;
         this.dcs = dcs;
@@ -65,7 +65,7 @@ final class ActionExecutor {
         this.lease = lease;
         this.peers = peers;
         this.failsafe = failsafe;
-        this.work = work;
+        this.postgresTasks = postgresTasks;
         this.requests = requests;
     }
 
@@ -114,7 +114,7 @@ final class ActionExecutor {
             return lease.replace(c.settings(), c.budget().forRenewal());
         } else if (action instanceof Action.ReleaseLeadership release) {
             return release(release.optime(), c);
-        } else if (action instanceof Action.HandOver handOver) {
+        } else if (action instanceof Action.ReleaseAtPosition handOver) {
             return recordPosition(handOver.optime(), handOver.seenStatusVersion(), c) && deleteLeader(c);
         } else if (action instanceof Action.RecordPosition record) {
             return recordPosition(record.optime(), record.seenStatusVersion(), c);
@@ -157,35 +157,35 @@ final class ActionExecutor {
             return guard.arm();
         } else if (action instanceof Action.DisarmGuard) {
             return guard.disarm();
-        } else if (action instanceof Action.AskPeers ask) {
-            return queryPeers(ask, c);
-        } else if (action instanceof Action.AskFailsafe ask) {
-            failsafe.startRound(ask, c.settings().memberTimeout());
+        } else if (action instanceof Action.ProbeMembers query) {
+            return queryPeers(query, c);
+        } else if (action instanceof Action.SendFailsafeRequests query) {
+            failsafe.startRound(query, c.settings().memberTimeout());
             return true;
         } else if (action instanceof Action.WriteFailsafe write) {
             return writeAsLeader(layout.failsafe(), layout.renderFailsafe(write.map()), write.seenVersion(), c);
         } else if (action instanceof Action.DeleteFailsafe delete) {
             return deleteAsLeader(layout.failsafe(), delete.seenVersion(), c);
         } else if (action instanceof Action.CancelTask) {
-            work.cancel();
+            postgresTasks.cancel();
             return true;
-        } else if (action instanceof Action.Answer answer) {
+        } else if (action instanceof Action.Respond answer) {
             requests.answer(answer.requestId(), new PendingRequests.Answer(answer.done(), answer.text()));
             return true;
         } else if (action instanceof Action.SyncSlots slots) {
-            work.syncSlots(slots.plan(), c.budget().nextTimeout());
+            postgresTasks.syncSlots(slots.plan(), c.budget().nextTimeout());
             return true;
-        } else if (action instanceof Action.End end) {
+        } else if (action instanceof Action.Exit end) {
             exitStatus = Optional.of(new ExitStatus(end.exitCode(), end.message()));
             return true;
         } else if (action instanceof Action.Task task) {
-            if (task.kind().makesWritable() && !failsafe.acceptances().mayBecomePrimary()) {
+            if (task.kind().makesWritable() && !failsafe.responder().mayBecomePrimary()) {
                 LOG.warn("Not making PostgreSQL writable: this node has accepted another primary in failsafe mode");
                 return false;
             }
-            work.start(task, c.settings(), c.cluster(), guard::acknowledged);
-            if (task instanceof Action.Reinitialize copy) {
-                requests.answer(copy.requestId(), new PendingRequests.Answer(true, "reinitialize started"));
+            postgresTasks.start(task, c.settings(), c.cluster(), guard::acknowledged);
+            if (task instanceof Action.Reinitialize reinit) {
+                requests.answer(reinit.requestId(), new PendingRequests.Answer(true, "reinitialize started"));
             }
             return true;
         }
@@ -193,12 +193,12 @@ final class ActionExecutor {
     }
 
     /** Whether the lease is still valid now. This process may have been suspended since it decided to write. */
-    private boolean mayStillWriteForTheLeader() {
-        boolean may = !lease.isExpired();
-        if (!may) {
+    private boolean isLeaseStillValid() {
+        boolean leaseValid = !lease.isExpired();
+        if (!leaseValid) {
             LOG.warn("Skipping a DCS write that only the leader may make: the lease has expired or is about to expire");
         }
-        return may;
+        return leaseValid;
     }
 
     private boolean keepLeadership(Action.KeepLeadership keep, Context c) throws DcsException {
@@ -215,7 +215,7 @@ final class ActionExecutor {
         if (keep.armGuard() && !guard.arm()) {
             return false;
         }
-        if (keep.status().isPresent() && mayStillWriteForTheLeader()) {
+        if (keep.status().isPresent() && isLeaseStillValid()) {
             Action.StatusUpdate status = keep.status().get();
             writeBestEffort(
                     "status",
@@ -226,7 +226,7 @@ final class ActionExecutor {
                             Optional.empty(),
                             c.budget().nextTimeout()));
         }
-        if (keep.history().isPresent() && mayStillWriteForTheLeader()) {
+        if (keep.history().isPresent() && isLeaseStillValid()) {
             writeBestEffort(
                     "history",
                     () -> dcs.put(
@@ -297,7 +297,7 @@ final class ActionExecutor {
 
     private boolean writeAsLeader(String key, byte[] content, Optional<String> seenVersion, Context c)
             throws DcsException {
-        return mayStillWriteForTheLeader()
+        return isLeaseStillValid()
                 && written(
                         key,
                         dcs.put(
@@ -317,7 +317,7 @@ final class ActionExecutor {
     }
 
     private boolean deleteAsLeader(String key, String seenVersion, Context c) throws DcsException {
-        return mayStillWriteForTheLeader()
+        return isLeaseStillValid()
                 && written(
                         key,
                         dcs.delete(
@@ -340,7 +340,7 @@ final class ActionExecutor {
                             Expect.heldBy(held.get()),
                             c.budget().nextTimeout()));
         } catch (DcsIndeterminateException e) {
-            // Give up this lease: the delete may still arrive and remove a leader key that we acquire with it later.
+            // The delete may still arrive. Never reuse this lease, or the delete could remove a later leader key.
             lease.abandon();
             throw e;
         }
@@ -386,9 +386,9 @@ final class ActionExecutor {
         return done;
     }
 
-    private boolean queryPeers(Action.AskPeers ask, Context c) {
+    private boolean queryPeers(Action.ProbeMembers query, Context c) {
         peers.query(
-                ask.names().stream()
+                query.names().stream()
                         .flatMap(name -> c.cluster().member(name).stream())
                         .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
                         .toList(),

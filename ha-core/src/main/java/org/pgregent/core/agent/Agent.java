@@ -64,7 +64,7 @@ public final class Agent implements AutoCloseable {
     private final CycleBudget budget;
     private final TaskRunner tasks;
     private final GuardKeeper guard;
-    private final ActionExecutor effects;
+    private final ActionExecutor executor;
     private final MembershipRecord membershipRecord;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
@@ -76,11 +76,10 @@ public final class Agent implements AutoCloseable {
     private Memory memory;
     private CallbackState callbackState = CallbackState.NOTHING;
     private boolean lastSeenWritable;
-    private Duration retryPause = INITIAL_RETRY_DELAY;
+    private Duration retryDelay = INITIAL_RETRY_DELAY;
 
     /**
-     * The cluster state for which the other members were queried while the DCS is slow. The next cycle reuses this
-     * state, because the members' answers would be outdated after another slow DCS read.
+     * The cluster state, saved when the other members are queried while the DCS is slow. The next cycle reuses it, because the members' responses would be too old to use after another slow DCS read.
      */
     private Optional<ClusterView> clusterAtPeerQuery = Optional.empty();
 
@@ -118,7 +117,7 @@ public final class Agent implements AutoCloseable {
                 requests,
                 membershipRecord);
         this.guard = new GuardKeeper(ports.guard(), lease, failsafe);
-        this.effects = new ActionExecutor(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests);
+        this.executor = new ActionExecutor(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests);
         this.config = new DynamicConfig(
                 local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
         this.settings = settingsOf(config, local);
@@ -136,8 +135,8 @@ public final class Agent implements AutoCloseable {
         return requests;
     }
 
-    public FailsafeResponder acceptances() {
-        return failsafe.acceptances();
+    public FailsafeResponder failsafeResponder() {
+        return failsafe.responder();
     }
 
     /** Makes the following HA cycles stop PostgreSQL, release the leader key and stop the agent. */
@@ -167,11 +166,11 @@ public final class Agent implements AutoCloseable {
 
     /** Returns the exit code once the agent has stopped. {@link #step} must not be called after that. */
     public Optional<Integer> exitCode() {
-        return effects.exitStatus().map(ActionExecutor.ExitStatus::exitCode);
+        return executor.exitStatus().map(ActionExecutor.ExitStatus::exitCode);
     }
 
     public Optional<String> exitMessage() {
-        return effects.exitStatus().map(ActionExecutor.ExitStatus::message);
+        return executor.exitStatus().map(ActionExecutor.ExitStatus::message);
     }
 
     /** Runs one HA cycle and returns the delay until the next. DCS and PostgreSQL failures are not thrown. */
@@ -193,20 +192,21 @@ public final class Agent implements AutoCloseable {
                 ports.clock().wall(),
                 ports.randomSeeds().getAsLong());
         Decision decision = decider.decide(cluster, node, settings, now, memory);
-        StatusBoard.Cycle pass =
+        StatusBoard.Cycle cycle =
                 new StatusBoard.Cycle(cluster, node, settings, decision, now.monotonicNanos(), now.wall());
-        failsafe.decided(pass);
+        failsafe.decided(cycle);
         guard.extend(node.guard());
-        boolean changed = board.publish(pass);
+        boolean changed = board.publish(cycle);
         log(decision, cluster, changed);
         stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
         memory = decision.memory();
-        boolean done = effects.run(decision.action(), new ActionExecutor.Context(cluster, settings, config, budget));
-        boolean asks = decision.action() instanceof Action.AskPeers && clusterAtPeerQuery.isEmpty() && budget.isSlow();
+        boolean done = executor.run(decision.action(), new ActionExecutor.Context(cluster, settings, config, budget));
+        boolean queriesPeers =
+                decision.action() instanceof Action.ProbeMembers && clusterAtPeerQuery.isEmpty() && budget.isSlow();
         boolean awaitsAnswers = decision.action() instanceof Action.Wait
                 && clusterAtPeerQuery.isPresent()
                 && node.peers().pending();
-        clusterAtPeerQuery = asks || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
+        clusterAtPeerQuery = queriesPeers || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
         // Skip the member key update if the current lease expires before the guard's deadline. The key would vanish
         // while PostgreSQL may still accept writes, and other members wait for an unresponsive primary only while its
         // member key exists.
@@ -215,21 +215,21 @@ public final class Agent implements AutoCloseable {
             publish(cluster, node, decision, done);
         }
         membershipRecord.update(cluster, node);
-        if (effects.exitStatus().isPresent()) {
+        if (executor.exitStatus().isPresent()) {
             prepareExit();
         }
-        Duration sleep = done ? pauseAfterSuccess(decision) : pauseAfterFailure(decision);
+        Duration sleep = done ? delayAfterSuccess(decision) : delayAfterFailure(decision);
         return budget.end(failsafe.sleep(capSleepAtLease(sleep, decision, now)));
     }
 
     /** Lets this node answer failsafe requests before the first {@link #step}, using a saved cluster state. */
     public void prepareForFailsafeRequests(ClusterView lastKnown) {
         board.remember(lastKnown);
-        acceptances().updateState(lastKnown, readNode(settings.retryTimeout()), settings, false);
+        failsafeResponder().updateState(lastKnown, readNode(settings.retryTimeout()), settings, false);
     }
 
     private NodeView readNode(Duration timeout) {
-        return nodeReader.read(timeout, settings, effects.claim(), shutdownRequested);
+        return nodeReader.read(timeout, settings, executor.claim(), shutdownRequested);
     }
 
     private ClusterView renewAndRead() {
@@ -289,12 +289,12 @@ public final class Agent implements AutoCloseable {
         }
         // The minimum cycle time must be less than the gap between the agent stopping PostgreSQL and the guard killing
         // it, or the guard would act first. With a 2 s lease, that gap is only 250 ms.
-        Duration least = lease.view()
+        Duration minimum = lease.view()
                 .times()
                 .map(times -> times.killMargin().multipliedBy(4).dividedBy(5))
-                .filter(room -> room.compareTo(MIN_CYCLE_TIME) < 0)
+                .filter(gap -> gap.compareTo(MIN_CYCLE_TIME) < 0)
                 .orElse(MIN_CYCLE_TIME);
-        return left.compareTo(least) > 0 ? left : least;
+        return left.compareTo(minimum) > 0 ? left : minimum;
     }
 
     private static Settings settingsOf(DynamicConfig config, LocalNode local) {
@@ -302,17 +302,17 @@ public final class Agent implements AutoCloseable {
     }
 
     private void readSettings(ClusterView cluster) {
-        boolean given = cluster.reachable()
+        boolean hasConfig = cluster.reachable()
                 && cluster.config().map(c -> !c.value().document().isEmpty()).orElse(false);
-        boolean again = localChanged;
+        boolean settingsChanged = localChanged;
         localChanged = false;
-        if (given
+        if (hasConfig
                 && !cluster.config().get().value().equals(config)
                 && warnings.isUsable(cluster.config().get().value())) {
             config = cluster.config().get().value();
-            again = true;
+            settingsChanged = true;
         }
-        if (again) {
+        if (settingsChanged) {
             settings = settingsOf(config, local);
         }
         warnings.logChanges(settings, lease.view());
@@ -335,8 +335,8 @@ public final class Agent implements AutoCloseable {
         if (action instanceof Action.AcquireLeadership || action instanceof Action.TakeOverLeadership) {
             return done;
         }
-        boolean givenUp = action instanceof Action.ReleaseLeadership || action instanceof Action.HandOver;
-        return !givenUp && decision.memory().leader().lease().isPresent();
+        boolean released = action instanceof Action.ReleaseLeadership || action instanceof Action.ReleaseAtPosition;
+        return !released && decision.memory().leader().lease().isPresent();
     }
 
     private static boolean isToBecomePrimary(Decision decision, NodeView node) {
@@ -361,18 +361,18 @@ public final class Agent implements AutoCloseable {
                 budget.nextTimeout());
     }
 
-    private Duration pauseAfterSuccess(Decision decision) {
-        retryPause = INITIAL_RETRY_DELAY;
+    private Duration delayAfterSuccess(Decision decision) {
+        retryDelay = INITIAL_RETRY_DELAY;
         return decision.revisitIn();
     }
 
-    private Duration pauseAfterFailure(Decision decision) {
-        Duration pause = retryPause;
-        Duration twice = retryPause.multipliedBy(2);
-        retryPause = twice.compareTo(MAX_RETRY_DELAY) < 0 ? twice : MAX_RETRY_DELAY;
+    private Duration delayAfterFailure(Decision decision) {
+        Duration delay = retryDelay;
+        Duration twice = retryDelay.multipliedBy(2);
+        retryDelay = twice.compareTo(MAX_RETRY_DELAY) < 0 ? twice : MAX_RETRY_DELAY;
         Duration left = lease.view().writeRight().leftAt(ports.clock().monotonicNanos());
-        boolean pressing = lease.view().isHeld() && left.compareTo(pause) < 0;
-        Duration sleep = pressing ? left.plusMillis(20) : pause;
+        boolean leaseExpiresFirst = lease.view().isHeld() && left.compareTo(delay) < 0;
+        Duration sleep = leaseExpiresFirst ? left.plusMillis(20) : delay;
         return decision.revisitIn().isZero() || decision.revisitIn().compareTo(sleep) > 0
                 ? sleep
                 : decision.revisitIn();
@@ -380,7 +380,7 @@ public final class Agent implements AutoCloseable {
 
     /** Stops the guard when the agent exits, unless PostgreSQL may be writable and the cluster is not paused. */
     private void prepareExit() {
-        LOG.info("{}", effects.exitStatus().orElseThrow().message());
+        LOG.info("{}", executor.exitStatus().orElseThrow().message());
         boolean writable = readNode(Duration.ofSeconds(3)).mayBeWritable();
         if (!writable || settings.paused()) {
             ports.guard().disarm(Duration.ofSeconds(1));

@@ -33,11 +33,13 @@ final class ConfigWarnings {
         }
     }
 
-    /** Logs a warning, or an error if it is about an unsupported setting, because that prevents failover. */
+    /** Logs the warning. An unsupported setting prevents failover, so it is logged at level ERROR. */
     private static void warn(Settings settings, String warning) {
-        boolean lacking =
+        boolean unsupported =
                 !settings.unsupported().isEmpty() && warning.startsWith(String.join(", ", settings.unsupported()));
-        LOG.atLevel(lacking ? Level.ERROR : Level.WARN).addMarker(CONFIGURATION).log(warning);
+        LOG.atLevel(unsupported ? Level.ERROR : Level.WARN)
+                .addMarker(CONFIGURATION)
+                .log(warning);
     }
 
     boolean isUsable(DynamicConfig offered) {

@@ -19,7 +19,7 @@ final class CycleBudget {
     /** The minimum timeout of a call. Reconnecting to another DCS server takes about this long. */
     private static final Duration SHORTEST_CALL = Duration.ofSeconds(1);
 
-    /** A call longer than this marks the DCS as slow: member statuses could become outdated during such a call. */
+    /** The DCS counts as slow after a longer call, during which the members' responses could become too old. */
     private static final Duration SLOW_CALL = Duration.ofMillis(250);
 
     private static final Duration SHORTEST_SLEEP = Duration.ofMillis(100);
@@ -29,10 +29,10 @@ final class CycleBudget {
 
     private Duration retryTimeout = Duration.ZERO;
     private Duration slowFor = Duration.ZERO;
-    private Duration share = Duration.ZERO;
+    private Duration normalTimeout = Duration.ZERO;
     private long endNanos;
     private long slowUntilNanos;
-    private OptionalLong callBegan = OptionalLong.empty();
+    private OptionalLong callStartNanos = OptionalLong.empty();
 
     /** {@code leadersLease} supplies this node's lease if it is the leader, else {@link WriteRight#NONE}. */
     CycleBudget(Clock clock, Supplier<WriteRight> leadersLease) {
@@ -44,7 +44,7 @@ final class CycleBudget {
     void begin(Settings settings, Duration limit) {
         retryTimeout = settings.retryTimeout();
         slowFor = settings.loopWait().plus(retryTimeout);
-        share = longer(shorter(limit, retryTimeout).dividedBy(3), SHORTEST_CALL);
+        normalTimeout = longer(shorter(limit, retryTimeout).dividedBy(3), SHORTEST_CALL);
         endNanos = clock.monotonicNanos() + limit.toNanos();
     }
 
@@ -58,12 +58,12 @@ final class CycleBudget {
     Duration forRenewal() {
         Duration limit = beginCall();
         Duration beforeLastTry = leftAsLeader().minus(lastTry());
-        return isSlow() && beforeLastTry.compareTo(share) > 0 ? shorter(limit, beforeLastTry) : limit;
+        return isSlow() && beforeLastTry.compareTo(normalTimeout) > 0 ? shorter(limit, beforeLastTry) : limit;
     }
 
     Duration forPostgres() {
         endCall();
-        return shorter(share, leftInCycle());
+        return shorter(normalTimeout, leftInCycle());
     }
 
     boolean isSlow() {
@@ -72,7 +72,7 @@ final class CycleBudget {
 
     /** Whether a leader must renew its lease now, even before {@code loop_wait} has passed. */
     boolean isRenewalUrgent() {
-        return isSlow() && timeUntilRenewalReserve().compareTo(share) < 0;
+        return isSlow() && timeUntilRenewalReserve().compareTo(normalTimeout) < 0;
     }
 
     /** Ends the HA cycle. With a slow DCS, shortens the sleep so that the lease can still be renewed in time. */
@@ -83,17 +83,17 @@ final class CycleBudget {
 
     private Duration beginCall() {
         endCall();
-        callBegan = OptionalLong.of(clock.monotonicNanos());
-        return shorter(isSlow() ? longer(retryTimeout, share) : share, leftInCycle());
+        callStartNanos = OptionalLong.of(clock.monotonicNanos());
+        return shorter(isSlow() ? longer(retryTimeout, normalTimeout) : normalTimeout, leftInCycle());
     }
 
     /** Marks the DCS as slow if the previous call, which has returned by now, took longer than SLOW_CALL. */
     private void endCall() {
         long now = clock.monotonicNanos();
-        if (callBegan.isPresent() && now - callBegan.getAsLong() > SLOW_CALL.toNanos()) {
+        if (callStartNanos.isPresent() && now - callStartNanos.getAsLong() > SLOW_CALL.toNanos()) {
             slowUntilNanos = now + slowFor.toNanos();
         }
-        callBegan = OptionalLong.empty();
+        callStartNanos = OptionalLong.empty();
     }
 
     /**

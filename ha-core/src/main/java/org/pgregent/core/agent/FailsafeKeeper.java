@@ -30,7 +30,7 @@ final class FailsafeKeeper {
     private final Failsafe port;
     private final Clock clock;
     private final Runnable waker;
-    private final FailsafeResponder acceptances;
+    private final FailsafeResponder responder;
     private final AtomicReference<FailsafeView.Round> lastRound = new AtomicReference<>();
     private FailsafeMemory memory = FailsafeMemory.NONE;
     private boolean dcsUnreachable;
@@ -40,26 +40,26 @@ final class FailsafeKeeper {
         this.port = port;
         this.clock = clock;
         this.waker = waker;
-        this.acceptances = new FailsafeResponder(port, clock);
+        this.responder = new FailsafeResponder(port, clock);
     }
 
-    FailsafeResponder acceptances() {
-        return acceptances;
+    FailsafeResponder responder() {
+        return responder;
     }
 
     FailsafeView view(PeerAnswers peers) {
-        acceptances.releaseDemotedPrimaries(peers);
-        return new FailsafeView(Optional.ofNullable(lastRound.get()), acceptances.activeAcceptances());
+        responder.releaseDemotedPrimaries(peers);
+        return new FailsafeView(Optional.ofNullable(lastRound.get()), responder.activeAcceptances());
     }
 
-    void decided(StatusBoard.Cycle pass) {
-        memory = pass.decision().memory().fencing().failsafe();
-        dcsUnreachable = !pass.cluster().reachable();
-        acceptances.updateState(
-                pass.cluster(),
-                pass.node(),
-                pass.settings(),
-                pass.decision().memory().leader().lease().isPresent());
+    void decided(StatusBoard.Cycle cycle) {
+        memory = cycle.decision().memory().fencing().failsafe();
+        dcsUnreachable = !cycle.cluster().reachable();
+        responder.updateState(
+                cycle.cluster(),
+                cycle.node(),
+                cycle.settings(),
+                cycle.decision().memory().leader().lease().isPresent());
     }
 
     /** Returns the permission to accept writes that failsafe mode gave this primary, as of the last HA cycle. */
@@ -67,12 +67,12 @@ final class FailsafeKeeper {
         return memory.right();
     }
 
-    void startRound(Action.AskFailsafe ask, Duration memberTimeout) {
+    void startRound(Action.SendFailsafeRequests action, Duration memberTimeout) {
         Duration timeout = memberTimeout.compareTo(SHORTEST_TIMEOUT) > 0 ? memberTimeout : SHORTEST_TIMEOUT;
         LocalNode me = local.get();
-        Failsafe.Call call = new Failsafe.Call(me.name(), me.connUrl(), me.apiUrl(), ask.slots());
-        port.sendToMembers(ask.members(), call, timeout, accepted -> {
-            FailsafeView.Round round = new FailsafeView.Round(ask.beganNanos(), accepted);
+        Failsafe.Call call = new Failsafe.Call(me.name(), me.connUrl(), me.apiUrl(), action.slots());
+        port.sendToMembers(action.members(), call, timeout, accepted -> {
+            FailsafeView.Round round = new FailsafeView.Round(action.beganNanos(), accepted);
             // Keep the result of the newest POST /failsafe broadcast, even if an older one finishes after it.
             lastRound.updateAndGet(
                     other -> other != null && other.beganNanos() - round.beganNanos() > 0 ? other : round);
@@ -86,29 +86,29 @@ final class FailsafeKeeper {
      * slow but reachable, the limit is longer, so that a lease renewal can succeed. If the DCS is down and the members
      * have answered {@code POST /failsafe}, it is zero, so that their answers are evaluated at once.
      */
-    Optional<Duration> cycleTimeLimit(Duration most, boolean slowDcs) {
+    Optional<Duration> cycleTimeLimit(Duration limit, boolean slowDcs) {
         FailsafeView.Round round = lastRound.get();
-        boolean toCount = round != null
+        boolean responsesReady = round != null
                 && memory.isIn(FailsafeMemory.Phase.ASKING)
                 && memory.outage().orElseThrow().roundStartNanos() == round.beganNanos();
-        Duration forRound = Collections.min(List.of(SHORTEST_TIMEOUT, left().dividedBy(4)));
+        Duration requestTime = Collections.min(List.of(SHORTEST_TIMEOUT, left().dividedBy(4)));
         // If a member did not accept POST /failsafe (say, failsafe_mode was just switched off), this primary may depend
         // on a lease renewal, so a slow DCS gets the longer time limit even during an outage.
         boolean notAccepted = memory.outage()
                 .filter(o -> !o.missing().isEmpty() && !o.right().exists())
                 .isPresent();
-        Duration beforeARound = slowDcs && (!dcsUnreachable || notAccepted) ? left().minus(forRound) : Duration.ZERO;
-        return toCount && dcsUnreachable
+        Duration slowDcsLimit = slowDcs && (!dcsUnreachable || notAccepted) ? left().minus(requestTime) : Duration.ZERO;
+        return responsesReady && dcsUnreachable
                 ? Optional.of(Duration.ZERO)
-                : share(2, most).map(half -> half.compareTo(beforeARound) < 0 ? beforeARound : half);
+                : share(2, limit).map(half -> half.compareTo(slowDcsLimit) < 0 ? slowDcsLimit : half);
     }
 
-    /** Returns the PostgreSQL query timeout; it is raised in failsafe mode, which needs the server's state. */
-    Duration timeForPostgres(Duration leftOfPass) {
-        Optional<Duration> own = acceptances.activeAcceptances().isEmpty()
+    /** Returns the PostgreSQL query timeout. Failsafe mode needs the result even if the HA cycle has no time left. */
+    Duration timeForPostgres(Duration leftInCycle) {
+        Optional<Duration> own = responder.activeAcceptances().isEmpty()
                 ? share(2, POSTGRES_QUERY_TIMEOUT)
                 : Optional.of(POSTGRES_QUERY_TIMEOUT);
-        return own.filter(time -> time.compareTo(leftOfPass) > 0).orElse(leftOfPass);
+        return own.filter(time -> time.compareTo(leftInCycle) > 0).orElse(leftInCycle);
     }
 
     /** Shortens the sleep so that a primary can still send POST /failsafe requests before it has to stop. */
@@ -120,7 +120,7 @@ final class FailsafeKeeper {
         return memory.leaderLease().writeRight().or(right()).leftAt(clock.monotonicNanos());
     }
 
-    private Optional<Duration> share(int parts, Duration most) {
+    private Optional<Duration> share(int parts, Duration limit) {
         if (!memory.key().settled() && !right().exists()) {
             return Optional.empty();
         }
@@ -128,6 +128,6 @@ final class FailsafeKeeper {
         Duration part = left.dividedBy(parts).plus(MIN_SHARE);
         return left.isZero() && !right().exists()
                 ? Optional.empty()
-                : Optional.of(part.compareTo(most) < 0 ? part : most);
+                : Optional.of(part.compareTo(limit) < 0 ? part : limit);
     }
 }

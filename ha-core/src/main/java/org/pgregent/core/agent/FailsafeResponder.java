@@ -57,7 +57,7 @@ public final class FailsafeResponder {
     /** The accepted primaries as saved on disk. Empty after a failed write, which leaves the file's content unknown. */
     private Optional<Map<NodeName, Duration>> savedAcceptances;
 
-    /** Loads this node's saved promises not to promote. Their timers restart, as a reboot resets the clock. */
+    /** Loads the saved promises not to promote. Each runs for its full time again, as a reboot resets the clock. */
     FailsafeResponder(Failsafe port, Clock clock) {
         this.port = port;
         this.clock = clock;
@@ -69,7 +69,7 @@ public final class FailsafeResponder {
 
     /** Handles POST /failsafe. Thread-safe; blocks until the promise not to promote is saved on disk. */
     public Answer accept(NodeName primary, Map<String, Lsn> slots) {
-        Answer answer = bind(primary, slots);
+        Answer answer = promise(primary, slots);
         if (answer.outcome() != Outcome.ACCEPTED) {
             return answer;
         }
@@ -81,7 +81,7 @@ public final class FailsafeResponder {
         }
     }
 
-    private synchronized Answer bind(NodeName primary, Map<String, Lsn> slots) {
+    private synchronized Answer promise(NodeName primary, Map<String, Lsn> slots) {
         if (last.isEmpty() || !last.get().settings().failsafeMode()) {
             return refused(Outcome.MODE_OFF);
         }

@@ -38,11 +38,11 @@ final class GuardKeeper {
     }
 
     boolean restart(boolean leads) {
-        boolean there = guard.ensure(commandTimeout(Duration.ofSeconds(2)));
+        boolean running = guard.ensure(commandTimeout(Duration.ofSeconds(2)));
         acknowledged = guard.observe();
         // In failsafe mode, extend the guard's deadline now; it could pass while the next HA cycle waits for the DCS.
         extend(acknowledged);
-        return there && (!leads || !acknowledged.endsBefore(lease.view().writeRight()) || arm());
+        return running && (!leads || !acknowledged.endsBefore(lease.view().writeRight()) || arm());
     }
 
     boolean disarm() {
@@ -76,8 +76,8 @@ final class GuardKeeper {
         return armed;
     }
 
-    private Duration commandTimeout(Duration most) {
+    private Duration commandTimeout(Duration limit) {
         Duration left = lease.left();
-        return left.isZero() || left.compareTo(most.multipliedBy(2)) > 0 ? most : left.dividedBy(2);
+        return left.isZero() || left.compareTo(limit.multipliedBy(2)) > 0 ? limit : left.dividedBy(2);
     }
 }

@@ -29,8 +29,7 @@ final class LeaseKeeper {
     private Optional<Lease> abandoned = Optional.empty();
 
     /**
-     * A granted lease that still needs its first renewal before it can be used. If that renewal fails, it is retried,
-     * because requesting another lease could revoke the one that holds the leader key from before an agent restart.
+     * A granted lease that must be renewed once before use. A failed renewal is retried with the same lease: it may be the previous agent's lease and hold the leader key, and requesting another lease could revoke it.
      */
     private Optional<Lease> unconfirmed = Optional.empty();
 
@@ -105,11 +104,11 @@ final class LeaseKeeper {
                 return true;
             }
         }
-        Duration every = view.times()
+        Duration interval = view.times()
                 .map(times -> times.longestSleep(settings.loopWait(), settings.retryTimeout()))
                 .orElse(settings.loopWait());
         boolean due = view.renewedNanos()
-                .map(t0 -> clock.monotonicNanos() - t0 >= every.toNanos())
+                .map(t0 -> clock.monotonicNanos() - t0 >= interval.toNanos())
                 .orElse(true);
         boolean renewed = (due || urgent) && renew(settings, timeout);
         lossUnseen = false;
@@ -123,8 +122,8 @@ final class LeaseKeeper {
     boolean letExpire(Duration timeout) {
         renewedInThisCycle = false;
         WriteRight right = view.writeRight();
-        boolean ended = right.exists() && clock.monotonicNanos() - right.untilNanos() >= 0;
-        if (lease.isPresent() && ended) {
+        boolean expired = right.exists() && clock.monotonicNanos() - right.untilNanos() >= 0;
+        if (lease.isPresent() && expired) {
             try {
                 dcs.revoke(lease.get(), timeout);
                 lease = Optional.empty();
@@ -175,7 +174,7 @@ final class LeaseKeeper {
         }
     }
 
-    /** Logs a refused lease once. A refusal is permanent, and could go unnoticed because reads may still work. */
+    /** Logs once that the DCS refuses to grant a lease. Reads may still work, so this could go unnoticed. */
     private boolean recordRefusal(String why) {
         if (!view.error().equals(Optional.of(why))) {
             LOG.warn("The DCS refused to grant a lease, which this node needs to be the leader: {}", why);
@@ -209,19 +208,19 @@ final class LeaseKeeper {
     }
 
     /** Renews a granted lease before use: it may be the previous agent's lease, whose remaining time is unknown. */
-    private boolean confirmByRenewal(Lease fresh, Duration timeout) throws DcsException {
+    private boolean confirmByRenewal(Lease granted, Duration timeout) throws DcsException {
         long t0 = clock.monotonicNanos();
-        boolean lives = dcs.renew(fresh, timeout);
+        boolean alive = dcs.renew(granted, timeout);
         unconfirmed = Optional.empty();
-        if (!lives) {
-            return recordFailure("the DCS granted lease " + fresh.id() + ", but it was gone at the first renewal");
+        if (!alive) {
+            return recordFailure("the DCS granted lease " + granted.id() + ", but it was gone at the first renewal");
         }
-        lease = Optional.of(fresh);
-        workingTtl = fresh.ttl();
+        lease = Optional.of(granted);
+        workingTtl = granted.ttl();
         renewedInThisCycle = true;
         view = new LeaseView(
-                Optional.of(fresh.id()),
-                Optional.of(SafeTimes.of(fresh.safeTtl())),
+                Optional.of(granted.id()),
+                Optional.of(SafeTimes.of(granted.safeTtl())),
                 Optional.of(t0),
                 false,
                 Optional.empty());

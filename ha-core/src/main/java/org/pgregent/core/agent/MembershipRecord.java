@@ -11,8 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records in the state directory which cluster this node belongs to. If the DCS loses its data, a standby needs this
- * record to recreate the cluster's keys; without it, it may be following a primary that is unknown to this DCS.
+ * Records in the state directory which cluster this node belongs to. If the DCS loses its data, only a standby with this record may recreate the cluster's keys. Any other standby may belong to a primary that uses another DCS.
  */
 final class MembershipRecord {
 
@@ -29,11 +28,11 @@ final class MembershipRecord {
     }
 
     Membership read() {
-        Optional<String> note = postgres.recordedCluster();
-        Optional<SystemId> id = note.map(text -> text.substring(text.lastIndexOf(' ') + 1))
+        Optional<String> recorded = postgres.recordedCluster();
+        Optional<SystemId> id = recorded.map(text -> text.substring(text.lastIndexOf(' ') + 1))
                 .filter(SystemId::isValid)
                 .map(SystemId::new);
-        boolean here = note.filter(text -> text.startsWith(prefix)).isPresent();
+        boolean here = recorded.filter(text -> text.startsWith(prefix)).isPresent();
         return new Membership(here ? id : Optional.empty(), here ? Optional.empty() : id, postgres.isCopied());
     }
 
@@ -42,15 +41,15 @@ final class MembershipRecord {
         Optional<SystemId> id = node.postgres().systemId();
         // Write no record if this node's files were copied from another machine and the leader key has this node's name
         // but another lease: this machine may be a clone of the real leader.
-        boolean namesakeLeads = cluster.leader()
+        boolean duplicateNameLeads = cluster.leader()
                 .filter(l -> l.name().equals(node.name())
                         && !l.leaseId().equals(node.lease().id()))
                 .isPresent();
-        boolean takesPart = cluster.reachable()
+        boolean isMember = cluster.reachable()
                 && id.isPresent()
                 && id.equals(cluster.systemId())
-                && !(node.membership().copied() && namesakeLeads);
-        if (!takesPart
+                && !(node.membership().copied() && duplicateNameLeads);
+        if (!isMember
                 || id.equals(node.membership().here()) && !node.membership().copied()) {
             return;
         }

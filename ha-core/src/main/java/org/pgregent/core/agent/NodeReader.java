@@ -18,7 +18,7 @@ final class NodeReader {
     private final TaskRunner tasks;
     private final PeerKeeper peers;
     private final FailsafeKeeper failsafe;
-    private final PostgresTasks work;
+    private final PostgresTasks postgresTasks;
     private final PendingRequests requests;
     private final MembershipRecord membershipRecord;
 
@@ -30,7 +30,7 @@ final class NodeReader {
             TaskRunner tasks,
             PeerKeeper peers,
             FailsafeKeeper failsafe,
-            PostgresTasks work,
+            PostgresTasks postgresTasks,
             PendingRequests requests,
             MembershipRecord membershipRecord) {
         this.local = local;
@@ -40,7 +40,7 @@ final class NodeReader {
         this.tasks = tasks;
         this.peers = peers;
         this.failsafe = failsafe;
-        this.work = work;
+        this.postgresTasks = postgresTasks;
         this.requests = requests;
         this.membershipRecord = membershipRecord;
     }
@@ -49,17 +49,17 @@ final class NodeReader {
         // Read the task state first, so that the PostgreSQL state includes the effects of a task seen as finished.
         var task = tasks.view();
         PostgresView pg = postgres.observe(timeout);
-        LocalNode now = local.get();
+        LocalNode current = local.get();
         return new NodeView(
-                now.name(),
-                now.tags(),
-                bootstrap(now),
+                current.name(),
+                current.tags(),
+                bootstrap(current),
                 pg,
                 lease.view(settings),
                 guard.observe(),
                 task,
                 peers.view(),
-                work.promotionPending(pg),
+                postgresTasks.promotionPending(pg),
                 claim,
                 shutdownRequested,
                 requests.view(),
@@ -67,8 +67,8 @@ final class NodeReader {
                 failsafe.view(peers.view()));
     }
 
-    private NodeView.Bootstrap bootstrap(LocalNode now) {
-        if (now.bootstrapConfig().isEmpty()) {
+    private NodeView.Bootstrap bootstrap(LocalNode current) {
+        if (current.bootstrapConfig().isEmpty()) {
             return NodeView.Bootstrap.NONE;
         }
         return postgres.initializesByCommand() ? NodeView.Bootstrap.COMMAND : NodeView.Bootstrap.INITDB;

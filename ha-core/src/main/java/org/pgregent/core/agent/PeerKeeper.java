@@ -11,7 +11,7 @@ import org.pgregent.core.port.Peers;
 final class PeerKeeper {
 
     /** The minimum time for which the members' answers stay valid after the slowest member has answered. */
-    private static final Duration TO_DECIDE = PeerAnswers.MAX_AGE.dividedBy(2);
+    private static final Duration DECISION_TIME = PeerAnswers.MAX_AGE.dividedBy(2);
 
     private final Peers peers;
     private final Clock clock;
@@ -27,32 +27,32 @@ final class PeerKeeper {
     }
 
     synchronized PeerAnswers view() {
-        boolean given = answers.queriedNanos()
+        boolean timedOut = answers.queriedNanos()
                 .map(t -> clock.monotonicNanos() - t > timeout.multipliedBy(4).toNanos())
                 .orElse(false);
-        return answers.pending() && given ? new PeerAnswers(answers.queriedNanos(), false, List.of()) : answers;
+        return answers.pending() && timedOut ? new PeerAnswers(answers.queriedNanos(), false, List.of()) : answers;
     }
 
     void query(List<Peers.Peer> members, Duration within) {
-        long mine;
+        long queryRound;
         synchronized (this) {
-            mine = ++round;
+            queryRound = ++round;
             timeout = within;
             answers = new PeerAnswers(Optional.of(clock.monotonicNanos()), true, List.of());
         }
-        peers.query(members, within, got -> answered(mine, got));
+        peers.query(members, within, responses -> answered(queryRound, responses));
     }
 
-    private void answered(long asked, List<PeerAnswer> got) {
+    private void answered(long queryRound, List<PeerAnswer> responses) {
         synchronized (this) {
-            if (asked != round) {
+            if (queryRound != round) {
                 return;
             }
-            // Answers age from the start of the query, so add its duration to their maximum age. Add at most the query
+            // A response's age counts from the start of the query, so allow for the query's duration. Cap that at the
             // timeout, because a longer duration means that this process was suspended.
             long took = Math.min(clock.monotonicNanos() - answers.queriedNanos().orElseThrow(), timeout.toNanos());
-            Duration maxAge = TO_DECIDE.plusNanos(Math.max(took, TO_DECIDE.toNanos()));
-            answers = new PeerAnswers(answers.queriedNanos(), false, got, maxAge);
+            Duration maxAge = DECISION_TIME.plusNanos(Math.max(took, DECISION_TIME.toNanos()));
+            answers = new PeerAnswers(answers.queriedNanos(), false, responses, maxAge);
         }
         waker.run();
     }

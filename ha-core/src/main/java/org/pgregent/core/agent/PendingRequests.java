@@ -11,7 +11,7 @@ public final class PendingRequests {
 
     public record Answer(boolean done, String text) {}
 
-    private record Open(NodeRequest order, Consumer<Answer> asker) {}
+    private record Open(NodeRequest request, Consumer<Answer> callback) {}
 
     private final Runnable waker;
     private final TreeMap<Long, Open> open = new TreeMap<>();
@@ -42,7 +42,7 @@ public final class PendingRequests {
     List<Submitted> view() {
         synchronized (open) {
             return open.entrySet().stream()
-                    .map(e -> new Submitted(e.getKey(), e.getValue().order()))
+                    .map(e -> new Submitted(e.getKey(), e.getValue().request()))
                     .toList();
         }
     }
@@ -53,7 +53,7 @@ public final class PendingRequests {
             answered = open.remove(id);
         }
         if (answered != null) {
-            answered.asker().accept(answer);
+            answered.callback().accept(answer);
         }
     }
 }

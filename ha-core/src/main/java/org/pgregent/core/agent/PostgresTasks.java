@@ -154,8 +154,8 @@ final class PostgresTasks {
             return work(() -> postgres.applyConfiguration(pg, settings.retryTimeout()));
         } else if (task instanceof Action.CheckDivergence compare) {
             return () -> Optional.of(postgres.compareWith(pg, compare.leader(), QUERY));
-        } else if (task instanceof Action.AskUpstream ask) {
-            return work(() -> postgres.requireReachable(pg, ask.upstream(), QUERY));
+        } else if (task instanceof Action.ProbeUpstream probe) {
+            return work(() -> postgres.requireReachable(pg, probe.upstream(), QUERY));
         } else if (task instanceof Action.Checkpoint) {
             return work(() -> postgres.checkpoint(Duration.ofMinutes(10)));
         }
@@ -171,9 +171,9 @@ final class PostgresTasks {
             return () -> postgres.awaitStandbyNames(await.names(), await.wereEmpty(), STANDBY_NAMES_TIMEOUT);
         } else if (task instanceof Action.AdmitClients) {
             return () -> postgres.admitClients(QUERY);
-        } else if (task instanceof Action.EndSenders end) {
-            return () -> postgres.terminateSenders(end.pids(), QUERY);
-        } else if (task instanceof Action.NoteCaughtUp) {
+        } else if (task instanceof Action.TerminateSenders terminate) {
+            return () -> postgres.terminateSenders(terminate.pids(), QUERY);
+        } else if (task instanceof Action.RecordCaughtUp) {
             return postgres::markCaughtUp;
         }
         throw new IllegalStateException("no handler for task " + task);
@@ -193,28 +193,28 @@ final class PostgresTasks {
             return work(() -> postgres.initialize(pg, UNLIMITED));
         } else if (task instanceof Action.Clone clone) {
             return work(() -> cloneStandby(clone, pg));
-        } else if (task instanceof Action.Reinitialize copy) {
+        } else if (task instanceof Action.Reinitialize reinit) {
             return work(() -> {
                 // Before deleting what may be the last copy of the data, verify that the clone source responds. Its
                 // member key may still exist although the node is dead.
-                postgres.requireReachable(pg, copy.source(), QUERY);
+                postgres.requireReachable(pg, reinit.source(), QUERY);
                 scripts.beforeStop(pg, mustStopNow(guard));
                 postgres.stop(StopMode.IMMEDIATE, STOP);
                 // Check again, because before_stop may have taken minutes and the source may have failed meanwhile.
-                postgres.requireReachable(pg, copy.source(), QUERY);
+                postgres.requireReachable(pg, reinit.source(), QUERY);
                 ReplicaMethod first = ReplicaMethod.of(pg.dynamic()).get(0);
                 if (first.keepsData() && !first.isBaseBackup()) {
                     postgres.keepDataForClone();
                 } else {
                     postgres.removeData();
                 }
-                postgres.cloneFrom(pg, Optional.of(copy.source()), UNLIMITED);
+                postgres.cloneFrom(pg, Optional.of(reinit.source()), UNLIMITED);
             });
         } else if (task instanceof Action.Rewind rewind) {
             return work(() -> postgres.rewindFrom(pg, rewind.leader(), UNLIMITED));
         } else if (task instanceof Action.RecoverCrash) {
             return work(() -> postgres.recoverCrashIfNeeded(pg, UNLIMITED));
-        } else if (task instanceof Action.SetAside) {
+        } else if (task instanceof Action.RenameData) {
             return work(postgres::setAside);
         } else if (task instanceof Action.RemoveData remove) {
             return work(() -> {

@@ -94,7 +94,7 @@ public final class StatusBoard {
 
     /** Returns the current {@code retry_timeout}, the time limit for DCS calls outside the HA cycle. */
     public Duration retryTimeout() {
-        return last.map(pass -> pass.settings().retryTimeout())
+        return last.map(cycle -> cycle.settings().retryTimeout())
                 .orElse(Duration.ofSeconds(NumberKey.RETRY_TIMEOUT.fallback()));
     }
 

@@ -30,7 +30,7 @@ final class TaskRunner {
     private long count;
     private Optional<TaskView> view = Optional.empty();
     private Tasks.Handle handle;
-    private boolean bodyRuns;
+    private boolean running;
     private Waiting waiting;
 
     /** An error that a retry would not fix, such as a class that cannot be loaded. It terminates the agent. */
@@ -59,7 +59,7 @@ final class TaskRunner {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty()));
-        if (bodyRuns) {
+        if (running) {
             waiting = new Waiting(kind, body);
             handle.cancel();
         } else {
@@ -69,7 +69,7 @@ final class TaskRunner {
 
     synchronized void cancel() {
         waiting = null;
-        if (bodyRuns) {
+        if (running) {
             handle.cancel();
         }
     }
@@ -79,7 +79,7 @@ final class TaskRunner {
     }
 
     private void begin(TaskKind kind, Body body) {
-        bodyRuns = true;
+        running = true;
         long id = count;
         handle = tasks.run(kind.name(), () -> run(id, kind, body));
     }
@@ -113,7 +113,7 @@ final class TaskRunner {
     private void finish(
             long id, TaskKind kind, Phase phase, Optional<String> failure, Optional<Divergence> divergence) {
         synchronized (this) {
-            bodyRuns = false;
+            running = false;
             if (waiting != null) {
                 Waiting next = waiting;
                 waiting = null;

@@ -71,12 +71,12 @@ public final class MemberFields {
                     });
             fields.put("pending_restart_reason", reasons);
         }
-        boolean quiet = node.runningTask()
+        boolean omitPositions = node.runningTask()
                 .map(t -> t.kind() != TaskKind.PROMOTE
                         && t.kind() != TaskKind.PRE_PROMOTE
                         && !t.kind().keepsPostgresRunning())
                 .orElse(false);
-        if (!quiet) {
+        if (!omitPositions) {
             positions(pg, fields);
         }
         plannedRestart.ifPresent(plan -> fields.put("scheduled_restart", scheduledRestart(plan)));
@@ -199,8 +199,8 @@ public final class MemberFields {
         }
         // An unresponsive server may accept writes until pg_control shows a clean shutdown. Publish it as primary,
         // because other members rely on the member key when they get no answer.
-        boolean ended = pg.control().map(c -> c.cleanlyShutDown()).orElse(false);
-        if (pg.isPrimary() || pg.mayBeWritable() && !ended) {
+        boolean shutDown = pg.control().map(c -> c.cleanlyShutDown()).orElse(false);
+        if (pg.isPrimary() || pg.mayBeWritable() && !shutDown) {
             return Role.PRIMARY;
         }
         return pg.isReplica() || pg.standbySignal() ? Role.REPLICA : Role.DEMOTED;

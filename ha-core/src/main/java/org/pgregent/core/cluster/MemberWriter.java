@@ -18,7 +18,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes this node's member key, which operators read, as do members that cannot reach this node. If only WAL positions
+ * Writes this node's member key. Other members rely on the key when they cannot reach this node. If only WAL positions
  * changed, the key is written at most once per loop_wait.
  */
 public final class MemberWriter {
@@ -53,8 +53,8 @@ public final class MemberWriter {
         if (lease.isEmpty() || !cluster.reachable() || timeout.isZero() || timeout.isNegative()) {
             return;
         }
-        Map<String, Object> now = fields.of(node, mayBecomePrimary, plannedRestart, paused);
-        cluster.outsideUpstream(node).ifPresent(u -> now.put(MemberView.OUTSIDE, u.host() + ":" + u.port()));
+        Map<String, Object> current = fields.of(node, mayBecomePrimary, plannedRestart, paused);
+        cluster.outsideUpstream(node).ifPresent(u -> current.put(MemberView.OUTSIDE, u.host() + ":" + u.port()));
         Optional<String> leaseId = lease.map(Lease::id);
         boolean readBefore = cluster.readNanos() - writtenNanos < 0;
         // Check that the member key still holds this agent's last write, because a delayed earlier write may have
@@ -66,19 +66,19 @@ public final class MemberWriter {
                         .isPresent();
         boolean recent = clock.monotonicNanos() - writtenNanos < loopWait.toNanos();
         boolean same = recent
-                ? MemberFields.withoutPositions(now).equals(MemberFields.withoutPositions(written))
-                : now.equals(written);
+                ? MemberFields.withoutPositions(current).equals(MemberFields.withoutPositions(written))
+                : current.equals(written);
         if (stillInDcs && writtenLeaseId.equals(leaseId) && same) {
             return;
         }
         try {
-            WriteResult result =
-                    dcs.put(layout.member(node.name()), layout.renderObject(now), Expect.anything(), lease, timeout);
+            WriteResult result = dcs.put(
+                    layout.member(node.name()), layout.renderObject(current), Expect.anything(), lease, timeout);
             boolean done = result.written();
             writtenVersion = result instanceof WriteResult.Written w
                     ? Optional.of(w.version().token())
                     : Optional.empty();
-            written = done ? new LinkedHashMap<>(now) : Map.of();
+            written = done ? new LinkedHashMap<>(current) : Map.of();
             writtenLeaseId = done ? leaseId : Optional.empty();
             writtenNanos = clock.monotonicNanos();
         } catch (DcsException e) {

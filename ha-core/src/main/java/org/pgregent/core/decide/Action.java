@@ -59,7 +59,7 @@ public sealed interface Action {
      * Writes the last WAL position to the /status key, then deletes the leader key. If the write fails, the leader key
      * is kept, because the next leader's WAL must be checked against that position.
      */
-    record HandOver(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
+    record ReleaseAtPosition(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
 
     /** Writes the last WAL position to the /status key, and lets the leader key expire with its lease. */
     record RecordPosition(Lsn optime, Optional<String> seenStatusVersion) implements Action {}
@@ -90,24 +90,24 @@ public sealed interface Action {
     record DisarmGuard() implements Action {}
 
     /** Queries the WAL positions of these members. The responses trigger the next HA cycle. */
-    record AskPeers(List<NodeName> names) implements Action {}
+    record ProbeMembers(List<NodeName> names) implements Action {}
 
     record WriteFailsafe(FailsafeMap map, Optional<String> seenVersion) implements Action {}
 
     record DeleteFailsafe(String seenVersion) implements Action {}
 
     /** Sends {@code POST /failsafe} to all members. The completion of these requests triggers the next HA cycle. */
-    record AskFailsafe(FailsafeMap members, Map<String, Lsn> slots, long beganNanos) implements Action {}
+    record SendFailsafeRequests(FailsafeMap members, Map<String, Lsn> slots, long beganNanos) implements Action {}
 
     record SyncSlots(SlotPlan plan) implements Action {}
 
     record CancelTask() implements Action {}
 
     /** Responds to an operator's request, such as a restart or reinit. */
-    record Answer(long requestId, boolean done, String text) implements Action {}
+    record Respond(long requestId, boolean done, String text) implements Action {}
 
     /** Terminates the agent. */
-    record End(int exitCode, String message) implements Action {}
+    record Exit(int exitCode, String message) implements Action {}
 
     /** A long-running action that runs in the background while HA cycles continue. */
     sealed interface Task extends Action {
@@ -116,8 +116,8 @@ public sealed interface Action {
                 entry(SetStandbyNames.class, TaskKind.SET_STANDBY_NAMES),
                 entry(AwaitStandbyNames.class, TaskKind.AWAIT_STANDBY_NAMES),
                 entry(AdmitClients.class, TaskKind.ADMIT_CLIENTS),
-                entry(EndSenders.class, TaskKind.END_SENDERS),
-                entry(NoteCaughtUp.class, TaskKind.NOTE_CAUGHT_UP),
+                entry(TerminateSenders.class, TaskKind.TERMINATE_SENDERS),
+                entry(RecordCaughtUp.class, TaskKind.RECORD_CAUGHT_UP),
                 entry(InitDb.class, TaskKind.INITDB),
                 entry(Clone.class, TaskKind.CLONE),
                 entry(StartPrimary.class, TaskKind.START_PRIMARY),
@@ -130,11 +130,11 @@ public sealed interface Action {
                 entry(PrePromote.class, TaskKind.PRE_PROMOTE),
                 entry(Promote.class, TaskKind.PROMOTE),
                 entry(CheckDivergence.class, TaskKind.CHECK_DIVERGENCE),
-                entry(AskUpstream.class, TaskKind.ASK_UPSTREAM),
+                entry(ProbeUpstream.class, TaskKind.PROBE_UPSTREAM),
                 entry(Rewind.class, TaskKind.REWIND),
                 entry(Checkpoint.class, TaskKind.CHECKPOINT),
                 entry(RecoverCrash.class, TaskKind.CRASH_RECOVERY),
-                entry(SetAside.class, TaskKind.SET_ASIDE),
+                entry(RenameData.class, TaskKind.RENAME_DATA),
                 entry(RemoveData.class, TaskKind.REMOVE_DATA));
 
         default TaskKind kind() {
@@ -158,10 +158,10 @@ public sealed interface Action {
     record AdmitClients() implements Task {}
 
     /** Terminates these WAL senders. */
-    record EndSenders(List<Integer> pids) implements Task {}
+    record TerminateSenders(List<Integer> pids) implements Task {}
 
     /** Removes the marker file that says that this newly cloned standby has not caught up yet. */
-    record NoteCaughtUp() implements Task {}
+    record RecordCaughtUp() implements Task {}
 
     record InitDb() implements Task {}
 
@@ -194,7 +194,7 @@ public sealed interface Action {
     record CheckDivergence(Upstream leader) implements Task {}
 
     /** Tests the connection to the given server. The task fails if PostgreSQL does not respond there. */
-    record AskUpstream(Upstream upstream) implements Task {}
+    record ProbeUpstream(Upstream upstream) implements Task {}
 
     record Rewind(Upstream leader) implements Task {}
 
@@ -202,7 +202,7 @@ public sealed interface Action {
 
     record RecoverCrash() implements Task {}
 
-    record SetAside() implements Task {}
+    record RenameData() implements Task {}
 
     record RemoveData(Upstream survivor) implements Task {}
 

@@ -19,7 +19,7 @@ public record CallbackState(Optional<Role> role, Optional<String> server) {
 
     public static final CallbackState NOTHING = new CallbackState(Optional.empty(), Optional.empty());
 
-    /** The new state and the callback script to run. There is at most one, as a second would kill the first. */
+    /** The new state and at most one callback script to run, because starting a script kills the previous one. */
     public record Next(CallbackState reported, Optional<Callback> callback) {}
 
     /**
@@ -36,9 +36,9 @@ public record CallbackState(Optional<Role> role, Optional<String> server) {
             // On agent shutdown the role is unchanged. If only leadership is given up, the role becomes "demoted".
             return node.shutdownRequested() ? down(Event.ON_STOP, role) : down(Event.ON_STOP, roleAfterDemotion());
         }
-        boolean another = cluster.reachable()
+        boolean notLeader = cluster.reachable()
                 && cluster.leader().map(l -> !l.name().equals(node.name())).orElse(true);
-        boolean lost = another && !paused && node.runningTask().isEmpty();
+        boolean lost = notLeader && !paused && node.runningTask().isEmpty();
         return wasRunning && lost && role.equals(Optional.of(Role.PRIMARY))
                 ? down(Event.ON_ROLE_CHANGE, roleAfterDemotion())
                 : withoutCallback(this);
@@ -77,7 +77,7 @@ public record CallbackState(Optional<Role> role, Optional<String> server) {
         return new Next(this, Optional.of(new Callback(event, role.orElseThrow())));
     }
 
-    private static Next withoutCallback(CallbackState told) {
-        return new Next(told, Optional.empty());
+    private static Next withoutCallback(CallbackState state) {
+        return new Next(state, Optional.empty());
     }
 }

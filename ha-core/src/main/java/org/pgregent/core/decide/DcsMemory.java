@@ -17,8 +17,7 @@ import org.pgregent.core.model.Versioned;
  * @param backNanos when the DCS came back after an outage long enough for all leases to have expired
  * @param system the last system identifier seen in the /initialize key
  * @param initialize the version of the /initialize key; empty if it held no system identifier at the last read
- * @param ledWithoutStatus a node has been leader since the /status key went missing, so no lease from before the DCS
- *     lost its data is left
+ * @param ledWithoutStatus whether a node has become leader since the DCS lost the /status key; if so, all leases from before that data loss have expired
  * @param seenWithData another member that had data while the /initialize key was missing
  */
 public record DcsMemory(
@@ -71,14 +70,14 @@ public record DcsMemory(
         Optional<String> registered = cluster.initialize()
                 .filter(key -> cluster.systemId().isPresent())
                 .map(Versioned::version);
-        // A changed /initialize key means that the DCS lost its data, so restart the time without a leader. Example:
+        // A changed /initialize key means that the DCS lost its data, so restart the leaderless timer. Example:
         // the DCS is wiped twice while n1 hangs. n1 never sees that n2 led in between, yet n2 may still accept writes.
         boolean lostData = initialize.isPresent() && !initialize.equals(registered);
         Optional<Long> since = lostData ? Optional.empty() : leaderlessSince;
         return new DcsMemory(
                 now,
                 false,
-                leasesEnded(s) ? Optional.of(now) : backNanos,
+                leasesExpired(s) ? Optional.of(now) : backNanos,
                 cluster.systemId().or(() -> system),
                 registered,
                 cluster.leader().isEmpty() ? since.or(() -> Optional.of(now)) : Optional.empty(),
@@ -106,10 +105,10 @@ public record DcsMemory(
      * a lease before the DCS does. One loop_wait is subtracted, because the last renewal may be that much older than
      * the last read.
      */
-    private boolean leasesEnded(Situation s) {
-        Duration unseen = s.now().since(seenNanos);
-        Duration enough = s.settings().ttl().dividedBy(2).minus(s.settings().loopWait());
-        return unreachable && unseen.compareTo(enough) >= 0;
+    private boolean leasesExpired(Situation s) {
+        Duration outage = s.now().since(seenNanos);
+        Duration threshold = s.settings().ttl().dividedBy(2).minus(s.settings().loopWait());
+        return unreachable && outage.compareTo(threshold) >= 0;
     }
 
     /** Tracks an empty /initialize key while no member is bootstrapping. The key's creator may have died. */
@@ -117,9 +116,9 @@ public record DcsMemory(
         Optional<String> claim =
                 s.cluster().initialize().filter(i -> i.value().isEmpty()).map(i -> i.version());
         // A running primary counts as bootstrapping too: Patroni publishes that role before it fills /initialize.
-        boolean worked = s.cluster().members().stream()
+        boolean bootstrapping = s.cluster().members().stream()
                 .anyMatch(m -> m.isInitializing() || m.reportsPrimary() && !m.reportsDown());
-        if (claim.isEmpty() || worked || claim.equals(s.node().claim())) {
+        if (claim.isEmpty() || bootstrapping || claim.equals(s.node().claim())) {
             return Optional.empty();
         }
         return idleClaim

@@ -17,7 +17,7 @@ import org.pgregent.core.model.WriteRight;
  *
  * @param leaderLease the lease with which this primary last held the leader key
  * @param outage present from the first failed DCS call until the leader key is attached to a renewed lease again
- * @param patroniKeyVersion the version of a /failsafe key from Patroni, which keeps the key when failsafe_mode is off
+ * @param patroniKeyVersion the /failsafe key's version under a Patroni leader; ignored if failsafe_mode is off
  */
 public record FailsafeMemory(
         FailsafeKeyMemory key, LeaseView leaderLease, Optional<Outage> outage, Optional<String> patroniKeyVersion) {
@@ -78,7 +78,7 @@ public record FailsafeMemory(
                 accepted.values().stream().reduce(s.settings().ttl(), (a, b) -> a.compareTo(b) <= 0 ? a : b);
         // The members' acceptance extends this primary's permission to write only if that has not expired yet. After a
         // gap, another node may have been leader and added members to the /failsafe key.
-        WriteRight won = missing.isEmpty() && key.settled() && !s.mayNotWrite()
+        WriteRight granted = missing.isEmpty() && key.settled() && !s.mayNotWrite()
                 ? new WriteRight(
                         WriteRight.Source.FAILSAFE,
                         o.roundStartNanos() + shortest.toNanos(),
@@ -89,7 +89,7 @@ public record FailsafeMemory(
                 o.roundStartNanos(),
                 Phase.JUST_ENDED,
                 missing,
-                o.right().or(won));
+                o.right().or(granted));
     }
 
     public WriteRight right() {

@@ -42,7 +42,7 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
             return this;
         }
         Optional<String> version = s.request().map(Versioned::version);
-        boolean ended = !s.iLead()
+        boolean finished = !s.iLead()
                 || s.isHandingOver(Phase.TAKE_BACK) && s.postgres().isPrimary()
                 || (s.isHandingOver(Phase.CONNECT) || s.isHandingOver(Phase.CHECKPOINT))
                         && !version.equals(progress.map(Progress::version));
@@ -53,7 +53,7 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
                                 v,
                                 s.now().monotonicNanos(),
                                 s.cluster().leader().map(LeaderView::name)))),
-                progress.filter(p -> !ended),
+                progress.filter(p -> !finished),
                 doneNanos.filter(at -> !runsAgain));
     }
 

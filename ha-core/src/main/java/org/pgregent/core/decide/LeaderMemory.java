@@ -13,7 +13,7 @@ import org.pgregent.core.model.PostgresView.Control;
  *
  * @param lease the lease with which this node held the leader key in the last HA cycle
  * @param everLed whether this agent has been leader; reset when the DCS loses its data or the ttl changes
- * @param justRenewed whether the agent has done nothing but renew the lease, so that other HA rules must run next
+ * @param justRenewed whether the last action was a lease renewal, so that the other HA rules have priority now
  * @param brokenSince since when this node has been leader while its PostgreSQL is down or unresponsive
  * @param letsLeaseExpire PostgreSQL neither responds nor exits, so the lease is left to expire to allow a failover
  * @param ledBeforeUnsupportedMode this node has been the only leader since before an unsupported mode was configured
@@ -62,7 +62,7 @@ public record LeaderMemory(
                         && brokenSince.isPresent()
                         && !s.postgres().runsAsPrimary();
         boolean broken = leads && s.postgres().role().isEmpty() && !alive;
-        boolean silent = s.postgres().role().isEmpty() && !s.postgres().isStopped();
+        boolean unresponsive = s.postgres().role().isEmpty() && !s.postgres().isStopped();
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),
                 everLed || s.iLead(),
@@ -70,7 +70,7 @@ public record LeaderMemory(
                 justRenewed,
                 broken ? brokenSince.or(() -> Optional.of(s.now().monotonicNanos())) : Optional.empty(),
                 furthest,
-                letsLeaseExpire && silent && !s.paused(),
+                letsLeaseExpire && unresponsive && !s.paused(),
                 ledBeforeUnsupportedMode(s),
                 !s.cluster().reachable() ? slotsSeen : s.iLead() ? slotsSeen(s) : new TreeMap<>());
     }
@@ -84,10 +84,10 @@ public record LeaderMemory(
         boolean leads = primary && (s.iLead() || !s.cluster().reachable());
         // A primary that already ran when this agent started, as in a migration from Patroni, keeps running even with
         // an unsupported mode. Otherwise the cluster would have no primary.
-        boolean takenUp = s.postgres().isPrimary() && !everLed;
+        boolean adopted = s.postgres().isPrimary() && !everLed;
         return !anotherLeads
                 && (ledBeforeUnsupportedMode
-                        || takenUp
+                        || adopted
                         || leads && s.settings().unsupported().isEmpty());
     }
 
@@ -114,14 +114,14 @@ public record LeaderMemory(
         return notLedYet(Optional.empty());
     }
 
-    /** Clears {@code everLed} on a ttl change, so that the leader key is moved to the new lease as after a restart. */
+    /** Clears {@code everLed}, so that this node recognizes the leader key on its old lease after a ttl change. */
     public LeaderMemory adopting() {
         return notLedYet(lease);
     }
 
-    private LeaderMemory notLedYet(Optional<String> ledOn) {
+    private LeaderMemory notLedYet(Optional<String> leaderLease) {
         return new LeaderMemory(
-                ledOn,
+                leaderLease,
                 false,
                 lastRenewal,
                 justRenewed,

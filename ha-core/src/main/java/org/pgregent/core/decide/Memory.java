@@ -92,10 +92,10 @@ public record Memory(
         return with(ending, next);
     }
 
-    private Memory with(Optional<String> ends, Part next) {
+    private Memory with(Optional<String> exitReason, Part next) {
         return new Memory(
                 startedNanos,
-                ends,
+                exitReason,
                 next instanceof DcsMemory part ? part : dcs,
                 next instanceof LeaderMemory part ? part : leader,
                 next instanceof FencingMemory part ? part : fencing,

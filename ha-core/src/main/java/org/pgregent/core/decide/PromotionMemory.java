@@ -44,7 +44,7 @@ public record PromotionMemory(
         if (s.cluster().reachable() && !s.iLead() || s.isInLeadersRole()) {
             return NONE;
         }
-        boolean justAllowed = s.justEnded()
+        boolean justAllowed = s.justFinished()
                 .filter(t -> t.kind() == TaskKind.PRE_PROMOTE && t.phase() == TaskView.Phase.DONE)
                 .isPresent();
         return new PromotionMemory(check, nextTimeline, allowed || justAllowed, announced);

@@ -6,7 +6,7 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 
-/** The running check and the last result of checking whether this node's WAL has diverged from the leader's. */
+/** The state of the divergence check, which finds out whether this node has WAL that the leader lacks. */
 public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<DivergenceResult> verdict)
         implements Memory.Part {
 
@@ -21,11 +21,11 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
     RecoveryMemory updated(Situation s) {
         // Discard a "not diverged" result if the standby has since replayed more WAL from the archive, because that WAL
         // may go past the point where the leader's timeline forked.
-        boolean readOn = s.memory().race().hasNewPosition(s)
+        boolean replayedMore = s.memory().race().hasNewPosition(s)
                 && s.postgres().isReplica()
                 && !s.postgres().isStreaming();
-        RecoveryMemory next = with(verdict.filter(v -> !readOn || v.divergence() != Divergence.NONE));
-        return s.justEnded().map(task -> after(task, next, s)).orElse(next);
+        RecoveryMemory next = with(verdict.filter(v -> !replayedMore || v.divergence() != Divergence.NONE));
+        return s.justFinished().map(task -> after(task, next, s)).orElse(next);
     }
 
     private RecoveryMemory after(TaskView task, RecoveryMemory next, Situation s) {
@@ -33,9 +33,9 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
         long now = s.now().monotonicNanos();
         return switch (task.kind()) {
             case CHECK_DIVERGENCE ->
-                comparing(Optional.empty()).with(comparing.flatMap(rival -> task.divergence()
+                comparing(Optional.empty()).with(comparing.flatMap(leader -> task.divergence()
                         .filter(d -> d != Divergence.UNKNOWN)
-                        .map(d -> new DivergenceResult(rival, d, now, false))));
+                        .map(d -> new DivergenceResult(leader, d, now, false))));
             case REWIND ->
                 done
                         ? with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), Divergence.NONE, now, false)))
@@ -50,8 +50,8 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
         return new RecoveryMemory(comparing, found);
     }
 
-    public RecoveryMemory comparing(Optional<ComparedLeader> rival) {
-        return new RecoveryMemory(rival, verdict);
+    public RecoveryMemory comparing(Optional<ComparedLeader> leader) {
+        return new RecoveryMemory(leader, verdict);
     }
 
     public RecoveryMemory restarted() {

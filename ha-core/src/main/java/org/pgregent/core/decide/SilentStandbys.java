@@ -12,7 +12,7 @@ import org.pgregent.core.model.SyncState;
 
 /**
  * Tracks unresponsive ("silent") standbys, to replace them as synchronous standbys before {@code wal_sender_timeout}. A
- * standby is silent if commits are waiting, another standby has received their WAL, and it confirms nothing. A slow
+ * standby is silent if it confirms nothing while commits wait whose WAL another standby has received. A slow
  * standby that makes progress is not silent. {@code missed} records when each standby was last silent.
  */
 public record SilentStandbys(Optional<Stall> stall, Map<String, Position> missed) {

@@ -119,11 +119,12 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
      * guard has no deadline, it lasts for one retry_timeout, and only while the DCS is reachable.
      */
     private WriteRight adopted() {
-        boolean asked = node.guard().alive() || memory.fencing().guardTried().isPresent();
+        boolean guardChecked =
+                node.guard().alive() || memory.fencing().guardTried().isPresent();
         if (memory.leader().everLed() || lease().lost()) {
             return WriteRight.NONE;
         }
-        if (node.guard().isArmed() || asked && !cluster.reachable()) {
+        if (node.guard().isArmed() || guardChecked && !cluster.reachable()) {
             return node.guard().writeRight(times());
         }
         return new WriteRight(
@@ -185,7 +186,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .orElse(false);
     }
 
-    Optional<TaskView> justEnded() {
+    Optional<TaskView> justFinished() {
         return node.task().filter(t -> !t.isRunning() && t.id() > memory.tasks().lastEnded());
     }
 
@@ -240,7 +241,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Returns a decision to wait until this node's member key announces a start as primary, or empty once it does.
+     * Delays a start as primary until this node's member key shows the new role; returns empty once it does.
      * Example: leader n2 restarts its crashed PostgreSQL. Meanwhile an operator deletes the leader key, and n3 acquires
      * it. Only n2's member key shows n3 that n2 may accept writes.
      */
@@ -383,15 +384,15 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
         // justRenewed gives the other rules priority over the next lease renewal. Keep it set if they had no chance to
         // act in this cycle, because it only queried or awaited the members, or could not reach the DCS.
-        boolean noTurn = !cluster.reachable()
-                || action instanceof Action.AskPeers
-                || action instanceof Action.AskFailsafe
+        boolean rulesCouldNotAct = !cluster.reachable()
+                || action instanceof Action.ProbeMembers
+                || action instanceof Action.SendFailsafeRequests
                 || action instanceof Action.Wait && node.peers().pending();
-        boolean kept = action instanceof Action.KeepLeadership
-                || noTurn && next.leader().justRenewed();
-        Memory last = next.leader().justRenewed() == kept
+        boolean justRenewed = action instanceof Action.KeepLeadership
+                || rulesCouldNotAct && next.leader().justRenewed();
+        Memory last = next.leader().justRenewed() == justRenewed
                 ? next
-                : next.with(next.leader().justRenewed(kept));
+                : next.with(next.leader().justRenewed(justRenewed));
         return Optional.of(new Decision(action, because, last, SleepCalculator.sleep(this, action, next, atMost), ""));
     }
 }

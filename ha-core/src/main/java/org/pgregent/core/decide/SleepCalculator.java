@@ -26,18 +26,18 @@ final class SleepCalculator {
             sleep = shorter(sleep, s.writeRight().leftAt(now));
         }
         sleep = whileStandbysCatchUp(s, next, sleep);
-        Duration least = action instanceof Action.Wait ? SHORTEST_WAIT : Duration.ZERO;
-        return sleep.compareTo(least) < 0 ? least : sleep;
+        Duration minimum = action instanceof Action.Wait ? SHORTEST_WAIT : Duration.ZERO;
+        return sleep.compareTo(minimum) < 0 ? minimum : sleep;
     }
 
     /** Shortens the sleep to poll for standbys that connect or catch up. Polling slows down over time. */
     private static Duration whileStandbysCatchUp(Situation s, Memory next, Duration sleep) {
-        Duration most = s.postgres().sync().clientsHeld() ? shorter(sleep, WHILE_CLIENTS_WAIT) : sleep;
+        Duration limit = s.postgres().sync().clientsHeld() ? shorter(sleep, WHILE_CLIENTS_WAIT) : sleep;
         return next.sync()
                 .primarySince()
                 .map(at -> next.sync().changedNanos())
                 .or(next.standby()::cloneRunsSince)
-                .map(at -> shorter(most, s.now().since(at).dividedBy(2).plus(SHORTEST_WAIT)))
+                .map(at -> shorter(limit, s.now().since(at).dividedBy(2).plus(SHORTEST_WAIT)))
                 .orElse(sleep);
     }
 

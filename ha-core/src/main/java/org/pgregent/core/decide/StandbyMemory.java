@@ -25,22 +25,22 @@ public record StandbyMemory(
         Optional<Long> now = Optional.of(s.now().monotonicNanos());
         boolean leaves =
                 s.node().shutdownRequested() || s.memory().restart().underWay().isPresent();
-        boolean copyRuns = s.postgres().sync().newClone()
+        boolean cloneRuns = s.postgres().sync().newClone()
                 && s.postgres().isReplica()
                 && !s.node().isRunning(TaskKind.REINITIALIZE);
-        Optional<Long> since = copyRuns ? cloneRunsSince.or(() -> now) : Optional.empty();
+        Optional<Long> since = cloneRuns ? cloneRunsSince.or(() -> now) : Optional.empty();
         return new StandbyMemory(
                 leaves ? leavingSince.or(() -> now) : Optional.empty(),
                 since,
                 since.flatMap(at -> goal.or(() -> leaderWalEnd(s, at))));
     }
 
-    private static Optional<PromotionMemory.WalEnd> leaderWalEnd(Situation s, long askedAfter) {
+    private static Optional<PromotionMemory.WalEnd> leaderWalEnd(Situation s, long queriedAfter) {
         Optional<NodeName> leader = s.leaderMember().map(MemberView::name);
         return s.node().peers().answers().stream()
                 .filter(answer -> answer.writable() && leader.equals(Optional.of(answer.name())))
                 .findFirst()
-                .filter(answer -> s.node().peers().areFresh(askedAfter, s.now()))
+                .filter(answer -> s.node().peers().areFresh(queriedAfter, s.now()))
                 .flatMap(answer -> PromotionMemory.WalEnd.of(answer.timeline(), answer.position()));
     }
 

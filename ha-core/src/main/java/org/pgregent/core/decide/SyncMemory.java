@@ -58,7 +58,7 @@ public record SyncMemory(
 
         private Optional<Names> updated(Situation s) {
             PostgresView pg = s.postgres();
-            Optional<TaskKind> done = s.justEnded()
+            Optional<TaskKind> done = s.justFinished()
                     .filter(task -> task.phase() == TaskView.Phase.DONE)
                     .map(TaskView::kind);
             Phase now = phase;
@@ -96,15 +96,17 @@ public record SyncMemory(
                     Optional.of(now), version(s), Optional.empty(), primary, now, misused, SilentStandbys.NONE);
         }
         Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
-        Map<String, Long> lately = new TreeMap<>(misused);
-        lately.values().removeIf(at -> s.now().since(at).compareTo(s.settings().ttl()) > 0);
+        Map<String, Long> recentlyMisused = new TreeMap<>(misused);
+        recentlyMisused
+                .values()
+                .removeIf(at -> s.now().since(at).compareTo(s.settings().ttl()) > 0);
         return new SyncMemory(
                 leadsSince,
                 openVersion,
                 names.flatMap(known -> known.updated(s)),
                 primary,
                 primary.equals(primarySince) ? changedNanos : now,
-                lately,
+                recentlyMisused,
                 primary.isPresent() ? silent.updated(s) : SilentStandbys.NONE);
     }
 
@@ -112,7 +114,7 @@ public record SyncMemory(
         return s.cluster().sync().map(Versioned::version);
     }
 
-    /** Whether no delayed write can still change the /sync key, because its version is past {@code openVersion}. */
+    /** Whether the /sync key's version has changed since the last write attempt, so a delayed write would fail. */
     public boolean isSettled(Situation s) {
         return !version(s).equals(openVersion);
     }
@@ -148,12 +150,12 @@ public record SyncMemory(
     }
 
     public SyncMemory setting(Situation s, StandbyNames value) {
-        Names asked =
+        Names requested =
                 new Names(value, s.postgres().postmasterId(), Phase.ASKED, commitsWait() && !value.isEmpty(), Map.of());
         return new SyncMemory(
                 leadsSince,
                 openVersion,
-                Optional.of(asked),
+                Optional.of(requested),
                 primarySince,
                 s.now().monotonicNanos(),
                 misused,

@@ -39,9 +39,9 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
             next.remove(TaskKind.PRE_PROMOTE);
             next.keySet().removeIf(TaskKind::isOfSynchronousMode);
         }
-        Optional<TaskView> ended = s.justEnded();
-        ended.ifPresent(task -> recordOutcome(task, s, next));
-        return new TaskMemory(next, ended.map(TaskView::id).orElse(lastEnded));
+        Optional<TaskView> finished = s.justFinished();
+        finished.ifPresent(task -> recordOutcome(task, s, next));
+        return new TaskMemory(next, finished.map(TaskView::id).orElse(lastEnded));
     }
 
     private void recordOutcome(TaskView task, Situation s, SortedMap<TaskKind, Failure> next) {
@@ -50,9 +50,9 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
                             .map(Failure::times)
                             .orElse(0)
                     + 1;
-            long again =
+            long retryAt =
                     s.now().monotonicNanos() + retryDelay(task.kind(), times).toNanos();
-            next.put(task.kind(), new Failure(times, again, task.failure().orElse("no reason given")));
+            next.put(task.kind(), new Failure(times, retryAt, task.failure().orElse("no reason given")));
         } else if (task.phase() == TaskView.Phase.DONE) {
             next.remove(task.kind());
         }
@@ -64,8 +64,8 @@ public record TaskMemory(SortedMap<TaskKind, Failure> failures, long lastEnded) 
 
     private static Duration retryDelay(TaskKind kind, int times) {
         Duration first = kind == TaskKind.CLONE ? Duration.ofSeconds(5) : Duration.ofSeconds(1);
-        Duration pause = first.multipliedBy(1L << Math.min(times - 1, 5));
-        Duration most = Duration.ofSeconds(kind.isOfSynchronousMode() ? 2 : 30);
-        return pause.compareTo(most) < 0 ? pause : most;
+        Duration delay = first.multipliedBy(1L << Math.min(times - 1, 5));
+        Duration limit = Duration.ofSeconds(kind.isOfSynchronousMode() ? 2 : 30);
+        return delay.compareTo(limit) < 0 ? delay : limit;
     }
 }

@@ -101,7 +101,7 @@ public record ClusterView(
     public Optional<Upstream> outsideUpstream(NodeView node) {
         PostgresView pg = node.postgres();
         boolean answered = node.task()
-                .filter(t -> t.kind() == TaskKind.ASK_UPSTREAM && t.phase() == TaskView.Phase.DONE)
+                .filter(t -> t.kind() == TaskKind.PROBE_UPSTREAM && t.phase() == TaskView.Phase.DONE)
                 .isPresent();
         return pg.upstream()
                 .filter(u -> !pg.isPrimary() && (pg.isStreaming() || answered))

@@ -23,22 +23,22 @@ public record PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<Pee
         this(queriedNanos, pending, answers, MAX_AGE);
     }
 
-    public boolean areFresh(long askedAfterNanos, Now now) {
+    public boolean areFresh(long queriedAfterNanos, Now now) {
         return !pending
                 && queriedNanos.isPresent()
-                && queriedNanos.get() - askedAfterNanos >= 0
+                && queriedNanos.get() - queriedAfterNanos >= 0
                 && now.since(queriedNanos.get()).compareTo(maxAge) <= 0;
     }
 
     /**
-     * Returns the members' responses if the query began after the given time and is not older than {@code most}. A
+     * Returns the members' responses if the query began after the given time and is not older than {@code ageLimit}. A
      * leader whose PostgreSQL hangs passes a limit above {@code maxAge}, because each of its HA cycles blocks for
      * seconds. Older responses are safe here, because the members query each other again before one becomes leader.
      */
-    public List<PeerAnswer> since(long askedAfterNanos, Now now, Duration most) {
+    public List<PeerAnswer> since(long queriedAfterNanos, Now now, Duration ageLimit) {
         boolean recent = queriedNanos
-                .filter(asked ->
-                        asked - askedAfterNanos >= 0 && now.since(asked).compareTo(most) <= 0)
+                .filter(queried ->
+                        queried - queriedAfterNanos >= 0 && now.since(queried).compareTo(ageLimit) <= 0)
                 .isPresent();
         return recent ? answers : List.of();
     }

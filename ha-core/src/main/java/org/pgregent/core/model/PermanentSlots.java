@@ -81,11 +81,11 @@ public record PermanentSlots(
                         .formatted(name, key));
                 return;
             }
-            boolean nothing = value == null || value.toString().equals("0");
+            boolean noOptions = value == null || value.toString().equals("0");
             Map<?, ?> given = value instanceof Map<?, ?> map ? map : Map.of();
-            String type = text(given, "type", typeWithout(given));
+            String type = text(given, "type", inferType(given));
             String cluster = text(given, "cluster_type", "primary");
-            if (!nothing && !(value instanceof Map)
+            if (!noOptions && !(value instanceof Map)
                     || !Set.of("physical", "logical").contains(type)
                     || !Set.of("primary", "standby").contains(cluster)) {
                 untouched.add(name);
@@ -101,7 +101,7 @@ public record PermanentSlots(
         }
 
         /** Infers a slot's type. Returns "", which is invalid, if only one of database and plugin is set. */
-        private static String typeWithout(Map<?, ?> given) {
+        private static String inferType(Map<?, ?> given) {
             boolean database = given.get("database") != null;
             boolean plugin = given.get("plugin") != null;
             return database && plugin ? "logical" : database || plugin ? "" : "physical";

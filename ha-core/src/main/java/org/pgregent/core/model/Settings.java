@@ -112,8 +112,8 @@ public record Settings(
                     within(NumberKey.RETRY_TIMEOUT.atLeast(ttlMin < CONTRACT_SHORTEST_TTL.toSeconds() ? 1 : 3));
             long ttl = within(NumberKey.TTL.atLeast(ttlMin));
             if (loopWait + 2 * retryTimeout > ttl) {
-                long askedLoop = loopWait;
-                long askedRetry = retryTimeout;
+                long configuredLoopWait = loopWait;
+                long configuredRetryTimeout = retryTimeout;
                 if (1 + 2 * retryTimeout > ttl) {
                     loopWait = 1;
                     retryTimeout = (ttl - 1) / 2;
@@ -123,7 +123,7 @@ public record Settings(
                 warnings.add(
                         ("loop_wait %d + 2 * retry_timeout %d is above ttl %d, so a slow DCS could make a healthy leader lose its lease;"
                                         + " using loop_wait %d and retry_timeout %d. Raise ttl, or lower loop_wait or retry_timeout.")
-                                .formatted(askedLoop, askedRetry, ttl, loopWait, retryTimeout));
+                                .formatted(configuredLoopWait, configuredRetryTimeout, ttl, loopWait, retryTimeout));
             }
             return new Settings(
                     Duration.ofSeconds(ttl),

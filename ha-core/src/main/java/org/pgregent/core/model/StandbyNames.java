@@ -57,7 +57,7 @@ public record StandbyNames(int count, NavigableSet<String> standbys, boolean any
         return count == 0;
     }
 
-    /** Returns the minimum number of nodes in {@code group} that have any acknowledged commit; 0 with {@code *}. */
+    /** Returns how many nodes of {@code group} must confirm each commit; 0 if the names include {@code *}. */
     int guaranteedAmong(Set<String> group) {
         long others = standbys.stream().filter(name -> !group.contains(name)).count();
         return standbys.contains("*") ? 0 : (int) Math.max(0, count - others);

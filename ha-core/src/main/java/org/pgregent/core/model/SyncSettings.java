@@ -12,10 +12,10 @@ public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximu
         QUORUM;
 
         public static Mode of(DynamicConfig config) {
-            String word = String.valueOf(config.document().get("synchronous_mode"));
-            return word.equalsIgnoreCase("quorum")
+            String value = String.valueOf(config.document().get("synchronous_mode"));
+            return value.equalsIgnoreCase("quorum")
                     ? QUORUM
-                    : Conversions.bool(word).orElse(false) ? ON : OFF;
+                    : Conversions.bool(value).orElse(false) ? ON : OFF;
         }
 
         public String standbyRole() {

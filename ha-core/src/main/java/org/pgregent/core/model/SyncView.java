@@ -28,7 +28,7 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
         return new SyncView(Optional.of(leader.value()), 0, new TreeSet<>());
     }
 
-    /** Parses the /sync key. An invalid quorum becomes the number of standbys, so no failover can lose a commit. */
+    /** Parses the /sync key. An invalid quorum is replaced by the safest value, the number of standbys. */
     public static SyncView of(Map<String, Object> fields) {
         NavigableSet<String> voters = StandbyNames.setOf(text(fields.get("sync_standby")).stream()
                 .flatMap(names -> Arrays.stream(names.split(",")))
@@ -74,8 +74,7 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
     }
 
     /**
-     * Whether no election under this /sync key can lose a commit acknowledged under the given
-     * synchronous_standby_names. Example: the key lists n2 and n3, and commits wait for either. Quorum 1 is safe. With
+     * Whether every node that this /sync key allows to win an election has all commits acknowledged under these synchronous_standby_names. Example: the key lists n2 and n3, and commits wait for either. Quorum 1 is safe. With
      * quorum 0, n3 could become leader without a commit that only n2 confirmed.
      */
     public boolean isSafeWith(StandbyNames names) {

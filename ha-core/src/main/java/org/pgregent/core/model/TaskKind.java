@@ -11,19 +11,19 @@ public enum TaskKind {
     SET_STANDBY_NAMES("setting synchronous_standby_names"),
     AWAIT_STANDBY_NAMES("waiting until all processes use synchronous_standby_names"),
     ADMIT_CLIENTS("admitting clients"),
-    END_SENDERS("terminating replication connections"),
-    NOTE_CAUGHT_UP("recording that the cloned standby has caught up"),
+    TERMINATE_SENDERS("terminating replication connections"),
+    RECORD_CAUGHT_UP("recording that the cloned standby has caught up"),
     STOP("stopping PostgreSQL"),
     PRE_PROMOTE("promote"),
     PROMOTE("promote"),
     CLONE("bootstrap from leader"),
     REINITIALIZE("reinitialize"),
     CHECK_DIVERGENCE("comparing timelines with the leader"),
-    ASK_UPSTREAM("testing the connection to another PostgreSQL server"),
+    PROBE_UPSTREAM("testing the connection to another PostgreSQL server"),
     REWIND("running pg_rewind"),
     CHECKPOINT("checkpoint"),
     CRASH_RECOVERY("doing crash recovery in a single user mode"),
-    SET_ASIDE("renaming the data directory"),
+    RENAME_DATA("renaming the data directory"),
     REMOVE_DATA("removing the data directory");
 
     private final String description;
@@ -39,7 +39,7 @@ public enum TaskKind {
     /** Whether this task works on the data directory without accepting clients, so no client can write. */
     public boolean acceptsNoClients() {
         return switch (this) {
-            case INITDB, CLONE, REINITIALIZE, REWIND, CRASH_RECOVERY, SET_ASIDE, REMOVE_DATA -> true;
+            case INITDB, CLONE, REINITIALIZE, REWIND, CRASH_RECOVERY, RENAME_DATA, REMOVE_DATA -> true;
             default -> false;
         };
     }
@@ -52,7 +52,7 @@ public enum TaskKind {
     /** Whether PostgreSQL keeps running in its current role during this task. */
     public boolean keepsPostgresRunning() {
         return switch (this) {
-            case CHECKPOINT, CHECK_DIVERGENCE, ASK_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
+            case CHECKPOINT, CHECK_DIVERGENCE, PROBE_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
             default -> isOfSynchronousMode();
         };
     }
@@ -60,7 +60,7 @@ public enum TaskKind {
     /** Whether this task manages synchronous replication. Commits may be blocked until such a task completes. */
     public boolean isOfSynchronousMode() {
         return switch (this) {
-            case SET_STANDBY_NAMES, AWAIT_STANDBY_NAMES, ADMIT_CLIENTS, END_SENDERS, NOTE_CAUGHT_UP -> true;
+            case SET_STANDBY_NAMES, AWAIT_STANDBY_NAMES, ADMIT_CLIENTS, TERMINATE_SENDERS, RECORD_CAUGHT_UP -> true;
             default -> false;
         };
     }

@@ -145,11 +145,11 @@ public interface Postgres {
     void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException;
 
     /** Sets the listener that is called promptly, on any thread, when any postmaster of this directory exits. */
-    void onExit(Runnable hint);
+    void onExit(Runnable listener);
 
     /**
      * Sets the listener that is called several times a second, on any thread, while clients wait for a synchronous
      * standby and no commit is acknowledged. The first call comes within a second.
      */
-    void onStall(Runnable hint);
+    void onStall(Runnable listener);
 }

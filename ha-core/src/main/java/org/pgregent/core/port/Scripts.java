@@ -19,20 +19,19 @@ public interface Scripts {
         }
 
         @Override
-        public void beforeStop(PostgresSettings settings, BooleanSupplier hurry) {
+        public void beforeStop(PostgresSettings settings, BooleanSupplier mustStopNow) {
             // There is no before_stop script.
         }
     };
 
     /**
-     * Starts the event's callback, if configured, without waiting. Thread-safe. A callback that is still running is
-     * killed with its child processes, but on_reload only kills, and is only killed by, another on_reload.
+     * Starts the event's callback, if configured, without waiting. Thread-safe. The previous callback is killed with its child processes if it still runs. on_reload is tracked separately from the other callbacks.
      */
     void runCallback(PostgresSettings settings, Callback callback);
 
     /** Runs pre_promote, if configured, on the task thread. Throws if it fails or times out; interruptible. */
     void runPrePromote(PostgresSettings settings, Duration timeout) throws PostgresException, InterruptedException;
 
-    /** Runs before_stop on the task thread, ignoring its exit status. Kills it once {@code hurry} is true. */
-    void beforeStop(PostgresSettings settings, BooleanSupplier hurry) throws InterruptedException;
+    /** Runs before_stop on the task thread, ignoring its exit status. Kills it once {@code mustStopNow} is true. */
+    void beforeStop(PostgresSettings settings, BooleanSupplier mustStopNow) throws InterruptedException;
 }

@@ -46,7 +46,7 @@ public final class Eligibility {
         }
         return sync.filter(key -> candidate.catchingUp())
                 .flatMap(key -> objection(
-                        Clause.FRESH_COPY,
+                        Clause.NEW_CLONE,
                         "I was cloned and have not caught up with a leader yet" + Votes.remedy(key),
                         "a new clone that has not caught up yet"));
     }

@@ -72,7 +72,7 @@ public final class FormerPrimary {
                 && leaderlessFor(s).compareTo(s.settings().ttl()) < 0;
     }
 
-    /** Returns the poll interval. It is short at first: Patroni reports "primary" briefly after a switchover. */
+    /** Polls quickly at first, because a Patroni node still reports "primary" for a moment after a switchover. */
     static Duration recheckDelay(Situation s) {
         return leaderlessFor(s).compareTo(Race.SOON.multipliedBy(2)) < 0 ? Duration.ofMillis(200) : Race.SOON;
     }
@@ -139,18 +139,18 @@ public final class FormerPrimary {
      */
     static Optional<String> mayReturnAfterAnOutage(Situation s) {
         // Wait long enough for every running agent to finish its sleep or DCS call and to read the DCS again.
-        Duration enough = Collections.max(
+        Duration waitTime = Collections.max(
                         List.of(s.settings().loopWait(), s.settings().retryTimeout()))
                 .plusSeconds(2);
-        boolean justBack = s.memory()
+        boolean dcsJustRecovered = s.memory()
                 .dcs()
                 .backNanos()
-                .map(back -> s.now().since(back).compareTo(enough) <= 0)
+                .map(back -> s.now().since(back).compareTo(waitTime) <= 0)
                 .orElse(false);
         return s.memory()
                 .dcs()
                 .lastLeader()
-                .filter(name -> justBack
+                .filter(name -> dcsJustRecovered
                         && !name.equals(s.me())
                         && s.cluster().member(name).flatMap(MemberView::leaseId).isEmpty())
                 .map(name -> "the DCS has just become reachable again: waiting for the former leader %s to return"

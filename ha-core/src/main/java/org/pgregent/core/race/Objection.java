@@ -16,7 +16,7 @@ public record Objection(Clause clause, String ownMessage, String memberPhrase) {
         /** In synchronous mode, the node is not in the /sync key, so it may lack acknowledged commits. */
         NOT_SYNCHRONOUS,
         /** In synchronous mode, the node was cloned again and may lack commits that it had confirmed before. */
-        FRESH_COPY,
+        NEW_CLONE,
         NO_POSITION,
         NO_TIMELINE,
         OLD_TIMELINE,

@@ -15,8 +15,7 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Timeline;
 
 /**
- * The leader election: decides whether this node may acquire the leader key, and then, on responses at most 2 s old,
- * whether it may be promoted. Each method runs a list of checks, and the first verdict decides.
+ * The leader election. It decides whether this node may acquire the leader key, and is repeated with fresh responses from the members before the promotion. Each method runs a list of checks, and the first verdict decides.
  */
 public final class Race {
 
@@ -66,7 +65,7 @@ public final class Race {
     }
 
     /**
-     * Repeats the election just before the promotion, because this node may have been suspended while another led.
+     * Repeats the election before the promotion: this process may have been frozen while another node was leader.
      * {@code except} matches a switchover's former leader, whose WAL position is ignored unless it is still primary.
      */
     public static Verdict recheck(Situation s, Predicate<NodeName> except) {
@@ -79,8 +78,8 @@ public final class Race {
 
     /** Repeats the checks before promoting a candidate named by an operator. Other nodes may have more WAL. */
     public static Verdict recheckRequest(Situation s) {
-        Optional<Verdict> misplaced = lost(Eligibility.checkTimeline(me(s), s.cluster(), s.settings()));
-        return misplaced.orElseGet(() -> checkNoOtherPrimary(s));
+        Optional<Verdict> badTimeline = lost(Eligibility.checkTimeline(me(s), s.cluster(), s.settings()));
+        return badTimeline.orElseGet(() -> checkNoOtherPrimary(s));
     }
 
     /** Checks only that no other primary runs. LSNs are not compared: a restarted standby's LSN is too low. */
@@ -180,9 +179,7 @@ public final class Race {
     }
 
     /**
-     * Returns whether this node loses the election to the peer if the peer has more WAL. In synchronous mode, the peer
-     * must be a standby in the /sync key. If that key names this node as leader, it loses only if enough standbys are
-     * reachable to elect the peer; it can be behind them if it was restored from a snapshot.
+     * Returns whether the peer competes with this node in the election. In synchronous mode, only standbys in the /sync key compete. Even the leader named in that key can have less WAL than they do, after a restore from a snapshot. That leader yields only if enough standbys are reachable to elect the peer.
      */
     public static boolean isRival(Situation s, PeerAnswer peer) {
         return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()

@@ -68,9 +68,9 @@ final class Votes {
 
     /** Returns whether the candidate would get enough votes if this leader released the leader key. */
     static boolean wouldElect(Situation s, PeerAnswer candidate, boolean leaderVotes) {
-        Optional<WalEnd> place = WalEnd.of(candidate.timeline(), candidate.position());
+        Optional<WalEnd> candidateEnd = WalEnd.of(candidate.timeline(), candidate.position());
         long votes = s.node().peers().answers().stream()
-                .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, place))
+                .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, candidateEnd))
                 .count();
         boolean mine = leaderVotes && s.syncAdmits(s.me());
         return votes + (mine ? 1 : 0)
@@ -82,7 +82,7 @@ final class Votes {
                 && !answer.writable()
                 && !answer.abstains()
                 && WalEnd.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
-                        .flatMap(theirs -> candidate.filter(place -> !theirs.isAheadOf(place)))
+                        .flatMap(theirs -> candidate.filter(candidateEnd -> !theirs.isAheadOf(candidateEnd)))
                         .isPresent();
     }
 

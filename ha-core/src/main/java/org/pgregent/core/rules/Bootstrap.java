@@ -33,7 +33,7 @@ final class Bootstrap {
     static Optional<Decision> undo(Situation s) {
         if (s.memory().ending().isPresent()) {
             return s.then(
-                    new Action.End(1, s.memory().ending().get()),
+                    new Action.Exit(1, s.memory().ending().get()),
                     s.memory().ending().get());
         }
         if (s.busy()
@@ -43,9 +43,9 @@ final class Bootstrap {
         }
         String why = "Failed to bootstrap cluster" + s.lastFailure(TaskKind.INITDB);
         // Rename only a data directory that this agent left unfinished; any other was put there by an operator.
-        boolean mine = s.postgres().dataDir() == DataDir.UNFINISHED;
-        if (mine && s.memory().failure(TaskKind.SET_ASIDE).isEmpty()) {
-            return s.start(new Action.SetAside(), why + "; renaming the data directory");
+        boolean leftByThisAgent = s.postgres().dataDir() == DataDir.UNFINISHED;
+        if (leftByThisAgent && s.memory().failure(TaskKind.RENAME_DATA).isEmpty()) {
+            return s.start(new Action.RenameData(), why + "; renaming the data directory");
         }
         if (ownsInitializeKey(s)) {
             return s.then(
@@ -53,7 +53,7 @@ final class Bootstrap {
                     why + "; deleting the initialize key",
                     s.memory().ending(why));
         }
-        return s.cluster().reachable() ? s.then(new Action.End(1, why), why) : s.waitBecause(why);
+        return s.cluster().reachable() ? s.then(new Action.Exit(1, why), why) : s.waitBecause(why);
     }
 
     static Optional<Decision> unusableDataDir(Situation s) {
@@ -64,7 +64,7 @@ final class Bootstrap {
         String what = s.postgres().error().map(t -> ": " + t).orElse("");
         String why = "data dir not accessible and currently leader";
         Optional<Decision> stepDown = s.iLead()
-                ? Successor.ifOneCanLead(s, () -> stopIfWritable(s, why)
+                ? Successor.ifSuccessorExists(s, () -> stopIfWritable(s, why)
                         .or(() -> s.then(
                                 new Action.ReleaseLeadership(Optional.empty()),
                                 "released leader key voluntarily as " + why)))
@@ -254,9 +254,9 @@ final class Bootstrap {
                             "initdb has finished: writing the system identifier to the initialize key"));
         }
         // After initdb, take the leader key without an election only if no leader has written /status yet.
-        boolean unled = s.cluster().status().isEmpty();
+        boolean neverHadLeader = s.cluster().status().isEmpty();
         boolean recorded = s.cluster().systemId().isPresent() && !s.systemIdMismatch();
-        if (unled
+        if (neverHadLeader
                 && recorded
                 && s.nobodyLeads()
                 && s.leaseHasTime()

@@ -42,11 +42,11 @@ final class Election {
                     "running as primary without the leader key; waiting for a DCS lease to acquire it",
                     Duration.ofMillis(200));
         }
-        Optional<Decision> barred = s.paused() ? Optional.empty() : checkPreconditions(s);
-        if (barred.isPresent()) {
+        Optional<Decision> blocked = s.paused() ? Optional.empty() : checkPreconditions(s);
+        if (blocked.isPresent()) {
             return s.start(
                     new Action.StopPostgres(false),
-                    "demoting self: " + barred.get().because());
+                    "demoting self: " + blocked.get().because());
         }
         return s.then(new Action.AcquireLeadership(), "acquired session lock as a leader");
     }
@@ -97,14 +97,14 @@ final class Election {
                 .noRaceUntil()
                 .map(until -> !s.now().isAtOrAfter(until))
                 .orElse(false);
-        boolean forbidden = s.memory().failure(TaskKind.PRE_PROMOTE).isPresent();
-        if (backingOff && forbidden && !s.isRequestedCandidate()) {
+        boolean prePromoteFailed = s.memory().failure(TaskKind.PRE_PROMOTE).isPresent();
+        if (backingOff && prePromoteFailed && !s.isRequestedCandidate()) {
             return s.waitBecause(
                     "backoff: skip leader race after pre_promote script failure and releasing the lock voluntarily",
                     SOON);
         }
         // After releasing the leader key, stay out of elections for a while, unless named as the candidate.
-        if (backingOff && (anotherIsEligible(s) || justGaveUp(s)) && !s.isRequestedCandidate()) {
+        if (backingOff && (anotherIsEligible(s) || justReleasedKey(s)) && !s.isRequestedCandidate()) {
             return s.waitBecause("not racing for leadership: this node has just released the leader key", SOON);
         }
         if (!s.leaseHasTime()) {
@@ -139,7 +139,7 @@ final class Election {
     }
 
     /** A node that released the leader key skips elections for retry_timeout, even if no other is eligible. */
-    private static boolean justGaveUp(Situation s) {
+    private static boolean justReleasedKey(Situation s) {
         Duration left = s.now().until(s.memory().race().noRaceUntil().orElseThrow());
         return s.settings().ttl().minus(left).compareTo(s.settings().retryTimeout()) < 0;
     }
@@ -149,11 +149,11 @@ final class Election {
             return Optional.empty();
         }
         Verdict verdict = Race.evaluate(s);
-        if (verdict instanceof Verdict.QueryMembers ask) {
+        if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
-                    new Action.AskPeers(ask.members()),
+                    new Action.ProbeMembers(query.members()),
                     "there is no leader, and the election needs recent answers about WAL positions: querying "
-                            + ask.members());
+                            + query.members());
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause(wait.reason(), wait.atMost());
         } else if (verdict instanceof Verdict.Lost lost) {
@@ -164,7 +164,7 @@ final class Election {
         return s.then(
                 new Action.AcquireLeadership(),
                 describeWin(s, Race.others(s)),
-                // Record a due request that does not name this node; as leader, it then deletes it as finished.
+                // Remember a /failover request that does not name this node, to delete it after the promotion.
                 s.memory()
                         .withoutFailure(TaskKind.PROMOTE)
                         .with(s.memory()

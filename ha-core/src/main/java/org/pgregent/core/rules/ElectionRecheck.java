@@ -23,7 +23,7 @@ final class ElectionRecheck {
         if (check.isPresent()) {
             return blockUnlessWon(s, Race.checkNoOtherPrimary(s)).or(() -> check.get()
                     .walEnd()
-                    .flatMap(place -> findMemberAhead(s, place))
+                    .flatMap(savedEnd -> findMemberAhead(s, savedEnd))
                     .flatMap(reason -> releaseLeaderKey(s, reason)));
         }
         Optional<Versioned<FailoverRequest>> pending = s.dueRequest();
@@ -47,11 +47,11 @@ final class ElectionRecheck {
     }
 
     static Optional<Decision> blockUnlessWon(Situation s, Verdict verdict) {
-        if (verdict instanceof Verdict.QueryMembers ask) {
+        if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
-                    new Action.AskPeers(ask.members()),
+                    new Action.ProbeMembers(query.members()),
                     "not promoting yet: the members' answers about their WAL positions are too old; querying "
-                            + ask.members());
+                            + query.members());
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause("not promoting yet: " + wait.reason(), wait.atMost());
         }

@@ -37,9 +37,9 @@ final class FailoverWithoutPrimary {
         FailoverRequest request = s.dueRequest().orElseThrow().value();
         List<NodeName> candidates = Successor.candidates(s, request);
         // Wait for retry_timeout, so that a primary that is only slow to respond still gets a clean shutdown.
-        boolean mayAnswerSoon = s.postgres().process() == Process.RUNNING
+        boolean mayRespondSoon = s.postgres().process() == Process.RUNNING
                 && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
-        if (mayAnswerSoon
+        if (mayRespondSoon
                 || candidates.isEmpty()
                 || Handover.refusal(s, request).isPresent()) {
             return Optional.empty();

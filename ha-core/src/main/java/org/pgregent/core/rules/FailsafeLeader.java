@@ -31,8 +31,8 @@ final class FailsafeLeader {
 
     static Optional<Decision> updateFailsafeKey(Situation s) {
         FailsafeKeyMemory key = s.failsafe().key();
-        // Do not change the /failsafe key while this primary runs on failsafe consent instead of its DCS lease: a newly
-        // listed member would not have given that consent.
+        // Do not change the /failsafe key while this primary relies on the members' promises not to promote instead of
+        // its DCS lease. A newly listed member would have made no such promise.
         boolean byLease = s.failsafe().outage().isEmpty() && (s.paused() || s.guardCovers());
         // Limit retries, so that a write that keeps failing does not starve the later rules.
         boolean justTried = key.triedNanos()
@@ -74,14 +74,15 @@ final class FailsafeLeader {
     private static FailsafeMap wanted(Situation s) {
         // Keep all members in /failsafe for one cycle after a DCS outage: they may not have registered again yet.
         Duration oneCycle = s.settings().loopWait().plus(s.settings().retryTimeout());
-        boolean justBack = s.memory()
+        boolean dcsJustRecovered = s.memory()
                 .dcs()
                 .backNanos()
                 .map(back -> s.now().since(back).compareTo(oneCycle) < 0)
                 .orElse(false);
         SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
         // Also keep all members in /failsafe while a delayed write could still add one of them to /sync.
-        boolean keepAll = justBack || s.sync().isPresent() && !s.memory().sync().isSettled(s);
+        boolean keepAll =
+                dcsJustRecovered || s.sync().isPresent() && !s.memory().sync().isSettled(s);
         Set<String> inSync = membersOfSync(s);
         urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
         s.cluster().members().forEach(m -> m.apiUrl()
@@ -119,7 +120,7 @@ final class FailsafeLeader {
 
     static Optional<Decision> sendRequests(Situation s) {
         FailsafeMemory failsafe = s.failsafe();
-        // No failsafe request while the leader key only moves to a new lease: it would block promotions for a ttl.
+        // Moving the leader key to a new lease is no outage, and POST /failsafe would block promotions for a ttl.
         boolean moving = s.holdsKeyOnFormerLease()
                 && failsafe.outage().isEmpty()
                 && !s.node()
@@ -138,7 +139,7 @@ final class FailsafeLeader {
         long now = s.now().monotonicNanos();
         FailsafeMap others = failsafe.key().members().without(s.me());
         return s.thenSleep(
-                new Action.AskFailsafe(others, slots(s), now),
+                new Action.SendFailsafeRequests(others, slots(s), now),
                 allAccepted(s)
                         ? CONTINUE_AS_LEADER
                         : "DCS is not accessible; failsafe mode: asking these members to accept this primary: "

@@ -45,17 +45,17 @@ final class FailsafeMember {
                 .map(a -> a.primary() + " is running as primary in failsafe mode");
     }
 
-    /** Checks if the primary to which this node promised not to promote was demoted, which ends that promise. */
+    /** Queries the primary whose failsafe request this node accepted. If it was demoted, this node may promote. */
     private static Optional<Decision> queryPrimary(Situation s, String why) {
         List<NodeName> others = Race.others(s);
         boolean isMember = s.node().failsafe().acceptances().stream().anyMatch(a -> others.contains(a.primary()));
-        boolean asked = s.node().peers().pending()
+        boolean justQueried = s.node().peers().pending()
                 || s.node()
                         .peers()
                         .queriedNanos()
                         .map(at -> s.now().since(at).compareTo(SOON) < 0)
                         .orElse(false);
-        return isMember && !asked ? s.then(new Action.AskPeers(others), why) : Optional.empty();
+        return isMember && !justQueried ? s.then(new Action.ProbeMembers(others), why) : Optional.empty();
     }
 
     static Optional<Decision> advanceSlotsWithoutDcs(Situation s) {

@@ -133,7 +133,7 @@ final class Fencing {
                     "released leader key voluntarily due to the system ID mismatch");
         }
         return s.then(
-                new Action.End(
+                new Action.Exit(
                         1,
                         "system ID mismatch, node %s belongs to a different cluster: %s. Nothing was changed. Point data_dir at the"
                                         .formatted(s.me(), ids)
@@ -143,7 +143,7 @@ final class Fencing {
 
     /**
      * Gives up the leader key if the configuration enables a feature that this version lacks, as ignoring it could lose
-     * data. A primary that was leader before then continues, because no client has relied on that feature yet.
+     * data. A primary that already led when the feature was enabled continues, as no client has relied on it yet.
      */
     static Optional<Decision> unsupportedMode(Situation s) {
         if (s.settings().unsupported().isEmpty()
@@ -243,7 +243,7 @@ final class Fencing {
                 && stopping.compareTo(s.settings().retryTimeout()) > 0;
     }
 
-    /** Sends the guard the lease deadline in a DCS outage if it has none or an earlier one, as after its restart. */
+    /** Sends the lease deadline to a guard that missed it, for example because it restarted in a DCS outage. */
     static Optional<Decision> rearmGuard(Situation s) {
         if (!s.node().guard().alive()
                 || !s.node().guard().endsBefore(s.lease().writeRight())
@@ -262,12 +262,12 @@ final class Fencing {
      * agent connects to it.
      */
     static Optional<Decision> ensureGuard(Situation s) {
-        boolean triedNow = s.memory()
+        boolean justTried = s.memory()
                 .fencing()
                 .guardTried()
                 .map(t -> s.now().since(t).compareTo(s.settings().loopWait()) < 0)
                 .orElse(false);
-        if (s.node().guard().alive() || triedNow) {
+        if (s.node().guard().alive() || justTried) {
             return Optional.empty();
         }
         return s.then(

@@ -28,8 +28,7 @@ final class Following {
     }
 
     /**
-     * While there is no leader, makes a starting standby follow the running member with the most WAL, which may be a
-     * former primary whose crash recovery wrote the checkpoint that this standby needs to accept connections.
+     * While there is no leader, makes a starting standby follow the running member with the most WAL. The standby may need a checkpoint record from that member, written by its crash recovery, before it can accept connections.
      *
      * <p>Not in synchronous mode: streaming overwrites the last WAL segment, so a member that was restored from a
      * snapshot could destroy the only copy of a commit. Standbys of a primary in failsafe mode keep their upstream.
@@ -62,15 +61,15 @@ final class Following {
 
     private static Optional<Decision> follow(Situation s, Optional<Upstream> wanted) {
         boolean known = wanted.isPresent() || s.node().tags().noStream();
-        boolean right = wanted.map(w -> s.postgres()
+        boolean alreadyFollowing = wanted.map(w -> s.postgres()
                         .upstream()
                         .map(u -> u.host().equals(w.host()) && u.port() == w.port())
                         .orElse(false))
                 .orElse(s.postgres().upstream().isEmpty());
-        // Keep the old upstream while replay is paused: before PostgreSQL 13, a change restarts and resumes replay.
+        // Keep the old upstream while replay is paused: before PostgreSQL 13, the restart would resume replay.
         boolean wouldResume =
                 isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
-        if (!known || right || wouldResume || s.backingOff(TaskKind.FOLLOW)) {
+        if (!known || alreadyFollowing || wouldResume || s.backingOff(TaskKind.FOLLOW)) {
             return Optional.empty();
         }
         return s.start(
@@ -206,9 +205,9 @@ final class Following {
      * timeline 2, whose primary failed at once, would request it forever although the leader is on timeline 3.
      */
     private static Optional<Decision> restartOnce(Situation s, RecoveryMemory.DivergenceResult verdict) {
-        boolean soon =
+        boolean tooEarly =
                 s.now().since(verdict.sinceNanos()).compareTo(s.settings().ttl()) < 0;
-        return soon || verdict.restarted() || s.backingOff(TaskKind.RESTART_REPLICA)
+        return tooEarly || verdict.restarted() || s.backingOff(TaskKind.RESTART_REPLICA)
                 ? Optional.empty()
                 : s.start(
                         new Action.RestartReplica(s.wantedUpstream(), Optional.empty()),

@@ -44,15 +44,15 @@ final class Handover {
     private Handover() {}
 
     static Optional<Decision> requested(Situation s) {
-        Optional<Versioned<FailoverRequest>> asked = s.request();
+        Optional<Versioned<FailoverRequest>> pending = s.request();
         boolean primary = s.isInLeadersRole()
                 || s.postgres().rejectsAgent() && s.postgres().runsAsPrimary();
-        if (!primary || asked.isEmpty()) {
+        if (!primary || pending.isEmpty()) {
             return Optional.empty();
         }
-        FailoverRequest request = asked.get().value();
+        FailoverRequest request = pending.get().value();
         if (request.scheduledAt().isPresent()) {
-            return scheduled(s, request, asked.get().version());
+            return scheduled(s, request, pending.get().version());
         }
         Optional<String> refusal = refusal(s, request);
         if (refusal.isPresent()) {
@@ -63,13 +63,13 @@ final class Handover {
             return deleteRequest(s, notPossible(request, "no member is eligible to become the leader"));
         }
         if (s.isHandingOver(Phase.CONNECT)
-                && s.memory().failure(TaskKind.ASK_UPSTREAM).isPresent()) {
+                && s.memory().failure(TaskKind.PROBE_UPSTREAM).isPresent()) {
             return deleteRequest(
                     s,
                     notPossible(
                             request,
                             "no standby could follow the candidate; check its postgresql.connect_address and pg_hba.conf"
-                                    + s.lastFailure(TaskKind.ASK_UPSTREAM)));
+                                    + s.lastFailure(TaskKind.PROBE_UPSTREAM)));
         }
         // Cancel the switchover if its CHECKPOINT failed: the shutdown checkpoint would fail too, risking WAL loss.
         if (request.isSwitchover()
@@ -83,16 +83,16 @@ final class Handover {
         }
         int quorum =
                 request.candidate().isEmpty() ? s.sync().map(SyncView::quorum).orElse(0) : 0;
-        List<NodeName> fit = candidates.stream()
+        List<NodeName> eligible = candidates.stream()
                 .filter(name ->
                         Successor.checkCandidate(s, Successor.answer(s, name)).isEmpty())
                 .toList();
         Optional<NodeName> ready =
-                fit.stream().filter(name -> Successor.streams(s, name)).findFirst();
-        if (ready.isPresent() && fit.size() > quorum) {
+                eligible.stream().filter(name -> Successor.streams(s, name)).findFirst();
+        if (ready.isPresent() && eligible.size() > quorum) {
             return runNextStep(s, request, ready.get());
         }
-        String why = quorum > 0 && fit.size() <= quorum
+        String why = quorum > 0 && eligible.size() <= quorum
                 ? "Quorum requirement %d can not be reached".formatted(quorum)
                 : candidates.stream()
                         .map(name -> Successor.checkCandidate(s, Successor.answer(s, name))
@@ -111,7 +111,7 @@ final class Handover {
                 : queryMembers(s, request, candidates, s.memory());
     }
 
-    /** Whether the candidates may still catch up, timed from the switchover request or the end of its CHECKPOINT. */
+    /** Whether to keep waiting for a candidate. The wait begins at the request, and again after the CHECKPOINT. */
     private static boolean isInGracePeriod(Situation s) {
         Optional<Long> checkpointed = s.node()
                 .task()
@@ -124,7 +124,7 @@ final class Handover {
     }
 
     static boolean isFailover(Situation s) {
-        return s.dueRequest().filter(order -> !order.value().isSwitchover()).isPresent();
+        return s.dueRequest().filter(request -> !request.value().isSwitchover()).isPresent();
     }
 
     /** Abandons a handover that cannot finish cleanly, so that {@link FailoverWithoutPrimary} handles the request. */
@@ -182,10 +182,10 @@ final class Handover {
     /** Refuses a switchover or failover in a mode that only Patroni supports, unless a candidate runs Patroni. */
     private static Optional<String> checkUnsupportedMode(Situation s, FailoverRequest request) {
         List<String> modes = s.settings().unsupported();
-        boolean anotherCould = s.cluster().members().stream()
+        boolean hasPatroniCandidate = s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me()) && !m.runsPgregent())
                 .anyMatch(m -> request.candidate().isEmpty() || request.names(m.name()));
-        return modes.isEmpty() || anotherCould
+        return modes.isEmpty() || hasPatroniCandidate
                 ? Optional.empty()
                 : Optional.of(
                         "%s: no member can become the leader, because this version does not support %s in the dynamic configuration"
@@ -210,7 +210,7 @@ final class Handover {
                     request.description() + ": waiting for the other members' answers to the status query", next, SOON);
         }
         return s.then(
-                new Action.AskPeers(members),
+                new Action.ProbeMembers(members),
                 request.description() + ": querying the WAL positions of " + members,
                 next);
     }
@@ -222,9 +222,9 @@ final class Handover {
                 && address.isPresent()
                 && s.memory().handover().progress().isEmpty()) {
             return s.start(
-                    new Action.AskUpstream(address.get()),
+                    new Action.ProbeUpstream(address.get()),
                     "%s: checking that standbys can connect to %s".formatted(request.description(), candidate),
-                    enterPhase(s, Phase.CONNECT).withoutFailure(TaskKind.ASK_UPSTREAM));
+                    enterPhase(s, Phase.CONNECT).withoutFailure(TaskKind.PROBE_UPSTREAM));
         }
         if (!s.isHandingOver(Phase.CHECKPOINT)) {
             return s.start(
@@ -260,15 +260,15 @@ final class Handover {
         if (!stopping && !s.postgres().isStopped()) {
             return notStopping(s);
         }
-        Optional<Control> end = Successor.cleanShutdown(s, handover);
-        if (end.isEmpty()
+        Optional<Control> control = Successor.cleanShutdown(s, handover);
+        if (control.isEmpty()
                 && !stopping
                 && isFailover(s)
                 && !s.paused()
                 && s.dueRequest().orElseThrow().version().equals(handover.get().version())) {
             return s.then(new Action.Wait(), "manual failover: PostgreSQL did not shut down cleanly", abandon(s));
         }
-        if (end.isEmpty()) {
+        if (control.isEmpty()) {
             return stopping
                     ? Optional.empty()
                     : Successor.afterStopTimeout(s).or(() -> beginRollback(s, "PostgreSQL did not shut down cleanly"));
@@ -284,19 +284,19 @@ final class Handover {
                     ? Optional.empty()
                     : beginRollback(s, "the cluster has been paused, and a switchover then requires a named candidate");
         }
-        return confirm(s, handover.get(), request.get(), end.get());
+        return confirm(s, handover.get(), request.get(), control.get());
     }
 
     private static Optional<Decision> confirm(
-            Situation s, HandoverMemory.Progress handover, FailoverRequest request, Control end) {
+            Situation s, HandoverMemory.Progress handover, FailoverRequest request, Control control) {
         List<NodeName> candidates = Successor.candidates(s, request);
         Optional<NodeName> successor =
-                hasRecentResponses(s) ? Successor.firstWithAllWal(s, candidates, end) : Optional.empty();
+                hasRecentResponses(s) ? Successor.firstWithAllWal(s, candidates, control) : Optional.empty();
         if (successor.isPresent()) {
             return s.then(
-                    new Action.HandOver(end.checkpoint(), Successor.statusVersion(s)),
+                    new Action.ReleaseAtPosition(control.checkpoint(), Successor.statusVersion(s)),
                     "%s: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(request.description(), successor.get(), end.checkpoint()),
+                            .formatted(request.description(), successor.get(), control.checkpoint()),
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
         if (handover.phase() == Phase.CONFIRM
@@ -304,7 +304,7 @@ final class Handover {
             return beginRollback(
                     s,
                     "no member confirmed within %d s that it has received the shutdown checkpoint at %s"
-                            .formatted(Successor.CONFIRM_TIMEOUT.toSeconds(), end.checkpoint()));
+                            .formatted(Successor.CONFIRM_TIMEOUT.toSeconds(), control.checkpoint()));
         }
         Memory next = handover.phase() == Phase.STOP ? enterPhase(s, Phase.CONFIRM) : s.memory();
         return candidates.isEmpty() || Successor.wereJustQueried(s)
@@ -374,8 +374,9 @@ final class Handover {
 
     private static Optional<Decision> continueRollback(Situation s, Memory next, String why) {
         String version = next.handover().progress().orElseThrow().version();
-        boolean stillAsked = s.request().map(r -> r.version().equals(version)).orElse(false);
-        if (stillAsked) {
+        boolean stillRequested =
+                s.request().map(r -> r.version().equals(version)).orElse(false);
+        if (stillRequested) {
             return s.then(new Action.ClearFailover(version), why, next);
         }
         int failed = s.memory()
@@ -405,12 +406,12 @@ final class Handover {
     }
 
     static Optional<Decision> awaitNewLeader(Situation s) {
-        boolean justNow = s.memory()
+        boolean justReleased = s.memory()
                 .handover()
                 .doneNanos()
                 .map(at -> s.now().since(at).compareTo(NEW_LEADER_TIMEOUT) < 0)
                 .orElse(false);
-        return justNow && s.nobodyLeads() && s.postgres().isStopped()
+        return justReleased && s.nobodyLeads() && s.postgres().isStopped()
                 ? s.waitBecause("released the leader key: waiting for the new leader to acquire it", SOON)
                 : Optional.empty();
     }

@@ -57,9 +57,9 @@ final class Housekeeping {
 
     /** With use_slots off, drops the members' slots, which would retain WAL forever. Other slots are kept. */
     private static SlotPlan dropMemberSlots(Situation s) {
-        SortedSet<String> ofMembers = memberSlots(s);
+        SortedSet<String> memberSlotNames = memberSlots(s);
         List<String> drop = s.postgres().slots().stream()
-                .filter(slot -> slot.physical() && ofMembers.contains(slot.name()) && isUnknown(s, slot))
+                .filter(slot -> slot.physical() && memberSlotNames.contains(slot.name()) && isUnknown(s, slot))
                 .map(Slot::name)
                 .toList();
         return new SlotPlan(List.of(), drop, new TreeMap<>());
@@ -110,13 +110,13 @@ final class Housekeeping {
     private static boolean isUnknown(Situation s, Slot slot) {
         // Keep the failover slots that PostgreSQL 17 manages. A former primary must drop its own failover slot, because
         // PostgreSQL cannot synchronize the new primary's slot while one with the same name exists.
-        boolean ofPostgres = slot.logical()
+        boolean managedByPostgres = slot.logical()
                 .map(logical ->
                         logical.synced() || logical.failover() && s.postgres().isPrimary())
                 .orElse(false);
         return !slot.active()
                 && !slot.temporary()
-                && !ofPostgres
+                && !managedByPostgres
                 && !s.paused()
                 && (s.postgres().isPrimary() ? s.iLead() : s.anotherLeads())
                 && !isInAnUnsupportedMode(s)
@@ -129,17 +129,17 @@ final class Housekeeping {
         Optional<Lsn> published = s.cluster()
                 .status()
                 .flatMap(status -> Optional.ofNullable(status.value().slots().get(slot)));
-        Optional<Lsn> ofCascaded = s.cluster().members().stream()
+        Optional<Lsn> cascadedPosition = s.cluster().members().stream()
                 .filter(member -> member.name().slotName().equals(slot) && streamsFromAnother(s, member))
                 .flatMap(member -> member.position().stream())
                 .findFirst();
         if (s.postgres().isPrimary()) {
             Lsn written = s.postgres().wal().written().orElse(Lsn.ZERO);
-            return ofCascaded.filter(target -> !target.isAfter(written));
+            return cascadedPosition.filter(target -> !target.isAfter(written));
         }
         // Advance at most to the replay position: a delayed standby never reaches the leader's published position.
         Lsn replayed = s.postgres().wal().replayed().orElse(Lsn.ZERO);
-        return Stream.concat(published.stream(), ofCascaded.stream())
+        return Stream.concat(published.stream(), cascadedPosition.stream())
                 .max(Comparator.naturalOrder())
                 .map(target -> target.isAfter(replayed) ? replayed : target);
     }
@@ -162,9 +162,9 @@ final class Housekeeping {
     private static SortedSet<String> memberSlots(Situation s) {
         SortedSet<String> wanted = new TreeSet<>();
         boolean retain = !s.settings().memberSlotsTtl().isZero();
-        boolean mine = s.iLead() || s.postgres().isPrimary();
+        boolean isLeaderOrPrimary = s.iLead() || s.postgres().isPrimary();
         for (MemberView member : s.cluster().members()) {
-            boolean fromMe = upstreamOf(s, member).map(s.me().value()::equals).orElse(mine);
+            boolean fromMe = upstreamOf(s, member).map(s.me().value()::equals).orElse(isLeaderOrPrimary);
             boolean keep = retain && !s.node().tags().noFailover() || fromMe;
             if (keep && !member.tags().noStream()) {
                 wanted.add(member.name().slotName());

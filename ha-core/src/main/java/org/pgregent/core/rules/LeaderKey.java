@@ -94,10 +94,10 @@ final class LeaderKey {
         boolean othersFirst = s.memory().leader().justRenewed() && s.leaseHasTime();
         // In failsafe mode, the guard's deadline may be later than the lease expiry. That is safe, because the members
         // promised not to promote until then, so correct it in the next cycle and run the other rules now.
-        boolean armedByRound = othersFirst
+        boolean armedByFailsafe = othersFirst
                 && s.failsafe().key().settled()
                 && s.node().guard().outlives(s.lease().writeRight());
-        if ((!due || othersFirst) && history.isEmpty() && (armed || armedByRound)) {
+        if ((!due || othersFirst) && history.isEmpty() && (armed || armedByFailsafe)) {
             return Optional.empty();
         }
         Memory kept = s.memory().with(s.memory().leader().renewedAt(s.now().monotonicNanos()));
@@ -167,11 +167,11 @@ final class LeaderKey {
     }
 
     /** Returns whether /history ends with this node's last timeline switch, comparing both number and LSN. */
-    private static boolean endsWith(List<HistoryEntry> onRecord, List<HistoryLine> lines) {
-        if (onRecord.isEmpty()) {
+    private static boolean endsWith(List<HistoryEntry> recordedHistory, List<HistoryLine> lines) {
+        if (recordedHistory.isEmpty()) {
             return false;
         }
-        HistoryEntry recorded = onRecord.get(onRecord.size() - 1);
+        HistoryEntry recorded = recordedHistory.get(recordedHistory.size() - 1);
         HistoryLine last = lines.get(lines.size() - 1);
         return recorded.timeline().equals(last.timeline())
                 && recorded.switchPoint().equals(last.switchPoint());
@@ -181,12 +181,12 @@ final class LeaderKey {
      * Adds entries for timeline numbers that a failed promotion reserved but never used, because readers of the
      * /history key take the last entry's number plus one as the current timeline.
      */
-    private static List<HistoryLine> withSkippedNumbers(List<HistoryLine> history, long present) {
+    private static List<HistoryLine> withSkippedNumbers(List<HistoryLine> history, long currentTimeline) {
         List<HistoryLine> lines = new ArrayList<>();
         for (int i = 0; i < history.size(); i++) {
             HistoryLine line = history.get(i);
             lines.add(line);
-            long next = i + 1 < history.size() ? history.get(i + 1).timeline().number() : present;
+            long next = i + 1 < history.size() ? history.get(i + 1).timeline().number() : currentTimeline;
             for (long skipped = line.timeline().number() + 1; skipped < next; skipped++) {
                 lines.add(new HistoryLine(new Timeline(skipped), line.switchPoint(), "number not used"));
             }
@@ -203,16 +203,16 @@ final class LeaderKey {
         if (!pg.isPrimary() || pg.wal().timeline().isEmpty()) {
             return Optional.empty();
         }
-        List<HistoryEntry> onRecord =
+        List<HistoryEntry> recordedHistory =
                 s.cluster().history().map(Versioned::value).orElse(List.of());
         long timeline = pg.wal().timeline().get().number();
         List<HistoryLine> lines = withSkippedNumbers(pg.history(), timeline);
-        if (timeline == 1 || lines.isEmpty() || endsWith(onRecord, lines)) {
+        if (timeline == 1 || lines.isEmpty() || endsWith(recordedHistory, lines)) {
             return Optional.empty();
         }
         List<HistoryEntry> entries = new ArrayList<>();
         for (HistoryLine line : lines) {
-            Optional<HistoryEntry> known = onRecord.stream()
+            Optional<HistoryEntry> known = recordedHistory.stream()
                     .filter(e -> e.timeline().equals(line.timeline())
                             && e.switchPoint().equals(line.switchPoint()))
                     .findFirst();
@@ -224,9 +224,9 @@ final class LeaderKey {
                     last ? Optional.of(PythonTime.iso(s.now().wall())) : Optional.empty(),
                     last ? Optional.of(s.me().value()) : Optional.empty())));
         }
-        int most = s.settings().maxTimelinesHistory();
-        if (most > 0 && entries.size() > most) {
-            entries = entries.subList(entries.size() - most, entries.size());
+        int maxEntries = s.settings().maxTimelinesHistory();
+        if (maxEntries > 0 && entries.size() > maxEntries) {
+            entries = entries.subList(entries.size() - maxEntries, entries.size());
         }
         return Optional.of(new HistoryUpdate(entries, s.cluster().history().map(Versioned::version)));
     }

@@ -53,9 +53,9 @@ final class Promotion {
         if (s.memory().failure(TaskKind.PRE_PROMOTE).isPresent()) {
             return cancelAfterPrePromote(s);
         }
-        Optional<Decision> givenUp = ElectionRecheck.releaseUnlessStillWinner(s);
-        if (givenUp.isPresent()) {
-            return givenUp;
+        Optional<Decision> recheck = ElectionRecheck.releaseUnlessStillWinner(s);
+        if (recheck.isPresent()) {
+            return recheck;
         }
         if (!s.guardCovers()) {
             return s.waitBecause(
@@ -93,10 +93,10 @@ final class Promotion {
      * its new timeline, the next primary would reuse the number, and pg_rewind could not tell the two apart.
      */
     private static Optional<Decision> reserveNextTimeline(Situation s) {
-        Optional<Timeline> onRecord =
+        Optional<Timeline> reserved =
                 s.cluster().status().flatMap(status -> status.value().timeline());
         if (s.memory().promotion().nextTimeline().isPresent()
-                && s.memory().promotion().nextTimeline().equals(onRecord)) {
+                && s.memory().promotion().nextTimeline().equals(reserved)) {
             return Optional.empty();
         }
         // If the DCS has lost its data, only the member keys show which timelines have been used.
@@ -146,8 +146,8 @@ final class Promotion {
         Optional<Versioned<FailoverRequest>> pending = ownRequest(s);
         if (pending.isPresent()) {
             FailoverRequest request = pending.get().value();
-            boolean back = request.isSwitchover() && !request.isFrom(s.me()) && !s.paused();
-            Action next = back
+            boolean switchBack = request.isSwitchover() && !request.isFrom(s.me()) && !s.paused();
+            Action next = switchBack
                     ? new Action.RewriteFailover(
                             new FailoverRequest(Optional.of(s.me().value()), request.leader(), Optional.empty()),
                             pending.get().version())
@@ -155,7 +155,7 @@ final class Promotion {
             return s.then(
                     next,
                     why
-                            + (back
+                            + (switchBack
                                     ? ": switching back to the former leader"
                                     : ": canceling the " + request.description()));
         }

@@ -102,8 +102,8 @@ final class Recovery {
                             : diverged(s, leader.get(), control))
                     .map(decision -> decision.withRemedy(Remedies.DIVERGED));
         }
-        boolean doubtful = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
-        if (!doubtful || verdict.equals(Optional.of(Divergence.NONE))) {
+        boolean needsComparison = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
+        if (!needsComparison || verdict.equals(Optional.of(Divergence.NONE))) {
             return startFollowing(s);
         }
         return compareFirst(s, leader.get());
@@ -118,7 +118,7 @@ final class Recovery {
             return false;
         }
         if (control.state().equals("shut down") && s.postgres().standbySignal()) {
-            // Single-user crash recovery before a failed pg_rewind leaves this state; its WAL may have diverged.
+            // A failed pg_rewind leaves this state after its single-user crash recovery, so the WAL may have diverged.
             return true;
         }
         boolean comparable = control.wasPrimary() || control.minRecoveryEnd().isPresent();
@@ -244,9 +244,7 @@ final class Recovery {
     }
 
     /**
-     * Runs crash recovery on a crashed primary that will start as a standby without an upstream. The task acts only if
-     * an open transaction had over 64 subtransactions, as standbys might then never accept connections. It is avoided
-     * otherwise, because it writes a checkpoint, which makes this node diverge if another node is promoted first.
+     * Runs crash recovery before a crashed primary starts as a standby without an upstream. The task acts only if an open transaction had over 64 subtransactions, because the standby might then never accept connections. Crash recovery is a last resort: its checkpoint makes this node diverge if another node is promoted first.
      */
     private static Optional<Decision> recoverCrash(Situation s) {
         boolean crashed =

@@ -49,8 +49,8 @@ final class Registration {
                             SOON)
                     : Optional.empty();
         }
-        Optional<Decision> there = s.postgres().isPrimary() ? Optional.empty() : waitIfUpstreamRuns(s);
-        return there.or(() -> s.then(
+        Optional<Decision> waitForUpstream = s.postgres().isPrimary() ? Optional.empty() : waitIfUpstreamRuns(s);
+        return waitForUpstream.or(() -> s.then(
                 new Action.RecordInitialize(id, Optional.of(claim)),
                 "an empty node is about to bootstrap a new cluster, but this node has data: registering its system ID %s instead"
                         .formatted(id),
@@ -75,8 +75,8 @@ final class Registration {
                 s.now().since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()));
         boolean cascaded = s.postgres().upstream().filter(s.cluster()::isMember).isPresent();
         // The delay, in units of ttl/2, is shortest for known members, so that they write the initialize key first.
-        int halves = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
-        Duration delay = s.settings().ttl().multipliedBy(halves).dividedBy(2);
+        int halfTtls = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
+        Duration delay = s.settings().ttl().multipliedBy(halfTtls).dividedBy(2);
         // A running primary registers without delay, because it may have WAL that the other nodes lack.
         if (!s.postgres().isPrimary() && !upgraded && leaderless.compareTo(delay) <= 0) {
             return s.waitBecause("No initialize key in DCS; waiting for the primary to register", SOON);
@@ -115,7 +115,7 @@ final class Registration {
                         + " DCS address in its configuration with those of this node";
         String renamed =
                 ". If scope or namespace were changed on purpose for the whole cluster, delete the file 'cluster' in regent.state_dir";
-        return s.then(new Action.End(1, why + remedy + (ofAnotherScope ? renamed : "")), why);
+        return s.then(new Action.Exit(1, why + remedy + (ofAnotherScope ? renamed : "")), why);
     }
 
     /**
@@ -123,9 +123,9 @@ final class Registration {
      * this node may have the wrong DCS address. An upstream that is a member writes the key itself.
      */
     private static Optional<Decision> waitIfUpstreamRuns(Situation s) {
-        Optional<String> ofAnother = FormerPrimary.checkOtherDcs(s);
-        if (ofAnother.isPresent()) {
-            return s.waitBecause("No initialize key in DCS, and " + ofAnother.get(), SOON);
+        Optional<String> otherDcs = FormerPrimary.checkOtherDcs(s);
+        if (otherDcs.isPresent()) {
+            return s.waitBecause("No initialize key in DCS, and " + otherDcs.get(), SOON);
         }
         Optional<Upstream> upstream = s.postgres().upstream();
         if (upstream.filter(s.cluster()::isMember).isPresent()) {
@@ -142,18 +142,18 @@ final class Registration {
         if (upstream.isEmpty()) {
             return Optional.empty();
         }
-        Optional<TaskView> asked = s.node()
+        Optional<TaskView> probe = s.node()
                 .task()
-                .filter(t -> t.kind() == TaskKind.ASK_UPSTREAM)
+                .filter(t -> t.kind() == TaskKind.PROBE_UPSTREAM)
                 .filter(t -> t.endedNanos()
                         .map(end -> s.now().since(end).compareTo(s.settings().loopWait()) < 0)
                         .orElse(false));
-        if (asked.isEmpty()) {
+        if (probe.isEmpty()) {
             return s.start(
-                    new Action.AskUpstream(upstream.get()),
+                    new Action.ProbeUpstream(upstream.get()),
                     "No initialize key in DCS: checking whether this standby's upstream (%s) is running before registering"
                             .formatted(where));
         }
-        return asked.get().phase() == TaskView.Phase.DONE ? s.waitBecause(upstreamRuns) : Optional.empty();
+        return probe.get().phase() == TaskView.Phase.DONE ? s.waitBecause(upstreamRuns) : Optional.empty();
     }
 }

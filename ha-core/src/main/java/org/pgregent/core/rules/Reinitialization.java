@@ -18,9 +18,9 @@ final class Reinitialization {
     private Reinitialization() {}
 
     static Optional<Decision> handleRequest(Situation s) {
-        for (Submitted placed : s.node().requests()) {
-            if (placed.request() instanceof NodeRequest.Reinitialize request) {
-                return handleRequest(s, placed.id(), request);
+        for (Submitted submitted : s.node().requests()) {
+            if (submitted.request() instanceof NodeRequest.Reinitialize request) {
+                return handleRequest(s, submitted.id(), request);
             }
         }
         return Optional.empty();

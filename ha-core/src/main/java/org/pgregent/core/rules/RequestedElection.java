@@ -42,11 +42,11 @@ final class RequestedElection {
             return Optional.empty();
         }
         Verdict verdict = Race.evaluateRequest(s);
-        if (verdict instanceof Verdict.QueryMembers ask) {
+        if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
-                    new Action.AskPeers(ask.members()),
+                    new Action.ProbeMembers(query.members()),
                     "%s: there is no leader; querying the WAL positions of %s"
-                            .formatted(request.description(), ask.members()));
+                            .formatted(request.description(), query.members()));
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause(request.description() + ": " + wait.reason(), wait.atMost());
         } else if (verdict instanceof Verdict.Lost lost) {
@@ -96,10 +96,10 @@ final class RequestedElection {
         String prefix = "";
         if (request.candidate().isPresent()) {
             String candidate = request.candidate().get();
-            Optional<PeerAnswer> asked = s.node().peers().answers().stream()
+            Optional<PeerAnswer> response = s.node().peers().answers().stream()
                     .filter(a -> a.name().value().equals(candidate))
                     .findFirst();
-            Optional<String> limitation = asked.map(
+            Optional<String> limitation = response.map(
                             a -> limitation(a).or(() -> request.isSwitchover() ? Optional.empty() : oldTimeline(s, a)))
                     .orElse(Optional.of("not reachable"));
             if (limitation.isEmpty()) {
@@ -111,20 +111,20 @@ final class RequestedElection {
             return wait(request, s, prefix + describeMissingWal(s));
         }
         if (request.isFrom(s.me())) {
-            Optional<PeerAnswer> fit = s.node().peers().answers().stream()
+            Optional<PeerAnswer> successor = s.node().peers().answers().stream()
                     .filter(a -> limitation(a).isEmpty()
                             && !request.names(a.name())
                             && s.syncAdmits(a.name())
                             && a.timeline().equals(s.postgres().wal().timeline())
                             && hasAllWal(s, a.position()))
                     .findFirst();
-            return fit.isPresent()
+            return successor.isPresent()
                     ? wait(
                             request,
                             s,
                             prefix
                                     + "I am the former leader, and %s can take over"
-                                            .formatted(fit.get().name()))
+                                            .formatted(successor.get().name()))
                     : acquireLeaderKey(
                             s,
                             pending,
@@ -197,8 +197,8 @@ final class RequestedElection {
      * known to be down, unless the operator requested the failover when there was no leader.
      */
     private static Optional<String> formerLeaderMayRun(Situation s, FailoverRequest request) {
-        Optional<NodeName> ledThen = s.memory().handover().request().flatMap(r -> r.leader());
-        boolean requestedWithoutLeader = ledThen.isEmpty()
+        Optional<NodeName> leaderAtRequest = s.memory().handover().request().flatMap(r -> r.leader());
+        boolean requestedWithoutLeader = leaderAtRequest.isEmpty()
                 && s.memory()
                         .handover()
                         .request()
@@ -209,16 +209,16 @@ final class RequestedElection {
         if (requestedWithoutLeader && !request.isSwitchover()) {
             return Optional.empty();
         }
-        Optional<String> former = request.leader().or(() -> ledThen.map(NodeName::value));
+        Optional<String> former = request.leader().or(() -> leaderAtRequest.map(NodeName::value));
         if (former.isEmpty()) {
             return Optional.of(
                     "the cluster is paused, and this node does not know the former leader; repeat the request");
         }
-        boolean answersAsReplica = s.node().peers().answers().stream()
+        boolean respondsAsStandby = s.node().peers().answers().stream()
                 .anyMatch(a -> a.name().value().equals(former.get()) && a.reachable() && !a.writable());
-        boolean saysDown =
+        boolean reportsDown =
                 s.cluster().members().stream().anyMatch(m -> m.name().value().equals(former.get()) && m.reportsDown());
-        return answersAsReplica || saysDown
+        return respondsAsStandby || reportsDown
                 ? Optional.empty()
                 : Optional.of(
                         "the cluster is paused, and the former leader %s may still be running".formatted(former.get()));

@@ -21,9 +21,9 @@ final class RestartAsLeader {
         if (!s.iLead()) {
             return Optional.empty();
         }
-        Optional<Decision> dead = handleUnkillable(s);
-        if (dead.isPresent()) {
-            return dead;
+        Optional<Decision> unkillable = handleUnkillable(s);
+        if (unkillable.isPresent()) {
+            return unkillable;
         }
         if (s.postgres().process() == Process.RUNNING) {
             return handleUnresponsive(s);
@@ -33,13 +33,13 @@ final class RestartAsLeader {
         Duration limit = s.settings().primaryStartTimeout();
 
         if (s.postgres().process() == Process.STARTING) {
-            return standbyDoesNotOpen(s).or(() -> leaderStarting(s, limit.minus(down)));
+            return releaseIfStandbyStillStarting(s).or(() -> leaderStarting(s, limit.minus(down)));
         }
         // PostgreSQL cannot start while pg_control is unreadable, so give up after ttl, not primary_start_timeout.
         boolean unreadable =
                 s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
-        boolean late = limit.isZero() || down.compareTo(limit) > 0 || unreadable;
-        if (!late && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
+        boolean timedOut = limit.isZero() || down.compareTo(limit) > 0 || unreadable;
+        if (!timedOut && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
             return retryPromotion(s);
         }
         Optional<TaskKind> failed = Stream.of(
@@ -49,10 +49,10 @@ final class RestartAsLeader {
                 // A failed promotion is no reason to step down if PostgreSQL became primary and may have commits.
                 .filter(kind -> kind != TaskKind.PROMOTE || !wasPrimary(s))
                 .findFirst();
-        if (failed.isEmpty() && !late) {
+        if (failed.isEmpty() && !timedOut) {
             return startAgain(s);
         }
-        return Successor.ifOneCanLead(
+        return Successor.ifSuccessorExists(
                         s,
                         () -> s.then(
                                 new Action.ReleaseLeadership(Fencing.lastPosition(s)),
@@ -66,18 +66,18 @@ final class RestartAsLeader {
      * allow a promotion while PostgreSQL may be running; with an expiring lease, the guard fences this node first.
      */
     private static Optional<Decision> handleUnkillable(Situation s) {
-        boolean killed = s.postgres().process() != Process.STOPPED
+        boolean killFailed = s.postgres().process() != Process.STOPPED
                 && s.memory().failure(TaskKind.STOP).isPresent()
                 && isUnresponsiveForLong(s);
-        Supplier<Optional<Decision>> letLeaseEnd = () -> s.thenSoon(
+        Supplier<Optional<Decision>> letLeaseExpire = () -> s.thenSoon(
                 "PostgreSQL does not respond and cannot be killed, which suggests a disk failure: letting the lease expire, so that another member can take over"
                         + s.lastFailure(TaskKind.STOP),
                 s.memory().with(s.memory().leader().lettingLeaseExpire()),
                 Duration.ofSeconds(1));
         if (s.memory().leader().letsLeaseExpire()) {
-            return letLeaseEnd.get();
+            return letLeaseExpire.get();
         }
-        return killed ? Successor.ifOneCanLead(s, letLeaseEnd) : Optional.empty();
+        return killFailed ? Successor.ifSuccessorExists(s, letLeaseExpire) : Optional.empty();
     }
 
     private static Duration unresponsiveFor(Situation s) {
@@ -92,7 +92,7 @@ final class RestartAsLeader {
     private static Optional<Decision> handleUnresponsive(Situation s) {
         boolean neverWrote = s.postgres().standbySignal() && !s.node().promotionRequested();
         if (neverWrote && unresponsiveFor(s).compareTo(s.settings().retryTimeout()) > 0) {
-            return Successor.ifOneCanLead(
+            return Successor.ifSuccessorExists(
                     s,
                     () -> s.then(
                             new Action.ReleaseLeadership(Optional.empty()),
@@ -100,7 +100,7 @@ final class RestartAsLeader {
                             giveUp(s)));
         }
         return isUnresponsiveForLong(s)
-                ? Successor.ifOneCanLead(
+                ? Successor.ifSuccessorExists(
                         s,
                         () -> s.start(
                                 new Action.StopPostgres(true),
@@ -146,13 +146,13 @@ final class RestartAsLeader {
      * Releases the leader key, even without a successor, if this standby is still starting after the timeout. It may
      * need WAL that only the former primary can write, and that node does not start while this one holds the key.
      */
-    static Optional<Decision> standbyDoesNotOpen(Situation s) {
-        boolean late = s.memory()
+    static Optional<Decision> releaseIfStandbyStillStarting(Situation s) {
+        boolean timedOut = s.memory()
                 .leader()
                 .brokenSince()
                 .filter(since -> s.now().since(since).compareTo(s.settings().startTimeout()) > 0)
                 .isPresent();
-        return late
+        return timedOut
                         && s.iLead()
                         && s.postgres().isStartingStandby()
                         && !s.node().promotionRequested()
@@ -165,14 +165,14 @@ final class RestartAsLeader {
 
     private static Optional<Decision> leaderStarting(Situation s, Duration left) {
         // A failed restart has already used up the request's timeout, so do not also wait primary_start_timeout.
-        boolean late = left.isNegative()
+        boolean timedOut = left.isNegative()
                 || s.memory().failure(TaskKind.RESTART_PRIMARY).isPresent();
-        if (!late) {
+        if (!timedOut) {
             return s.waitBecause(
                     "PostgreSQL is still starting up, %d seconds until timeout".formatted(left.toSeconds()),
                     RunningTask.SOON);
         }
-        return Successor.ifOneCanLead(
+        return Successor.ifSuccessorExists(
                         s,
                         () -> s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout"))
                 .or(() -> s.waitBecause(

@@ -25,21 +25,21 @@ final class Restarts {
 
     static Optional<Decision> replyToRequests(Situation s) {
         return reportResult(s).or(() -> s.node().requests().stream()
-                .map(order -> answer(s, order))
+                .map(submitted -> answer(s, submitted))
                 .flatMap(Optional::stream)
                 .findFirst());
     }
 
-    private static Optional<Decision> answer(Situation s, Submitted placed) {
-        if (placed.request() instanceof NodeRequest.Restart restart) {
-            return refusal(s, placed.id(), restart.request())
-                    .flatMap(why -> reply(s, placed.id(), false, why, s.memory()));
-        } else if (placed.request() instanceof NodeRequest.PlanRestart plan) {
-            return plan(s, placed.id(), plan);
-        } else if (placed.request() instanceof NodeRequest.CancelRestart) {
+    private static Optional<Decision> answer(Situation s, Submitted submitted) {
+        if (submitted.request() instanceof NodeRequest.Restart restart) {
+            return refusal(s, submitted.id(), restart.request())
+                    .flatMap(why -> reply(s, submitted.id(), false, why, s.memory()));
+        } else if (submitted.request() instanceof NodeRequest.PlanRestart plan) {
+            return plan(s, submitted.id(), plan);
+        } else if (submitted.request() instanceof NodeRequest.CancelRestart) {
             return s.memory().restart().planned().isPresent()
-                    ? reply(s, placed.id(), true, "scheduled restart deleted", planned(s, Optional.empty()))
-                    : reply(s, placed.id(), false, "no restarts are scheduled", s.memory());
+                    ? reply(s, submitted.id(), true, "scheduled restart deleted", planned(s, Optional.empty()))
+                    : reply(s, submitted.id(), false, "no restarts are scheduled", s.memory());
         }
         return Optional.empty();
     }
@@ -63,7 +63,7 @@ final class Restarts {
     }
 
     static Optional<Decision> reply(Situation s, long requestId, boolean done, String text, Memory next) {
-        return s.then(new Action.Answer(requestId, done, text), "replying to the operator's request: " + text, next);
+        return s.then(new Action.Respond(requestId, done, text), "replying to the operator's request: " + text, next);
     }
 
     private static Optional<String> refusal(Situation s, long requestId, RestartRequest request) {
@@ -137,12 +137,12 @@ final class Restarts {
         if (s.memory().restart().underWay().isPresent()) {
             return stop(s, s.memory().restart().underWay().get());
         }
-        for (Submitted placed : s.node().requests()) {
-            if (placed.request() instanceof NodeRequest.Restart restart) {
+        for (Submitted submitted : s.node().requests()) {
+            if (submitted.request() instanceof NodeRequest.Restart restart) {
                 return begin(
                         s,
                         new Restarting(
-                                Optional.of(placed.id()), restart.request().timeout(), false));
+                                Optional.of(submitted.id()), restart.request().timeout(), false));
             }
         }
         return Optional.empty();
@@ -164,12 +164,12 @@ final class Restarts {
 
     /** Returns whether to delay this standby's restart, so that a node with less WAL cannot win the election. */
     private static boolean isNeededInElection(Situation s) {
-        Duration race = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
+        Duration electionTime = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
         return s.postgres().isReplica()
                 && s.memory()
                         .dcs()
                         .leaderlessSince()
-                        .filter(at -> s.now().since(at).compareTo(race) < 0)
+                        .filter(at -> s.now().since(at).compareTo(electionTime) < 0)
                         .isPresent();
     }
 
@@ -231,12 +231,12 @@ final class Restarts {
      * leader, and if that is this node, it first verifies that it would still win the election.
      */
     static Optional<Decision> restartForReplay(Situation s) {
-        Optional<String> shortage = s.postgres().wal().insufficientSettings();
+        Optional<String> lowSettings = s.postgres().wal().insufficientSettings();
         boolean mayRestart = !s.nobodyLeads()
                 && s.postgres().isReplica()
                 && !s.node().promotionRequested()
                 && !s.backingOff(TaskKind.RESTART_REPLICA);
-        if (shortage.isEmpty() || !mayRestart) {
+        if (lowSettings.isEmpty() || !mayRestart) {
             return Optional.empty();
         }
         Memory next = s.iLead()
@@ -246,7 +246,7 @@ final class Restarts {
         return lost.or(() -> s.start(
                 new Action.RestartReplica(upstream(s), Optional.empty()),
                 "restarting as a secondary, because replay has paused on parameters that are lower than on the primary: "
-                        + shortage.get(),
+                        + lowSettings.get(),
                 next));
     }
 

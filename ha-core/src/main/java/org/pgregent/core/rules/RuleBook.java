@@ -14,7 +14,7 @@ import org.pgregent.core.decide.Situation;
  */
 public final class RuleBook {
 
-    public static final List<RuleGroup> CHAPTERS = List.of(
+    public static final List<RuleGroup> GROUPS = List.of(
             ruleGroup(
                     "Fencing: stop a primary that may no longer accept writes",
                     always -> true,
@@ -224,7 +224,7 @@ public final class RuleBook {
                     rule("nothing to do", Housekeeping::noAction)));
 
     public static final List<Rule> RULES =
-            CHAPTERS.stream().flatMap(RuleGroup::rulesWithPrecondition).toList();
+            GROUPS.stream().flatMap(RuleGroup::rulesWithPrecondition).toList();
 
     private RuleBook() {}
 }

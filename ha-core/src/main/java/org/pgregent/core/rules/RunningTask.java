@@ -41,15 +41,15 @@ final class RunningTask {
         // A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup.
         Optional<Decision> follow = awaitsStandby
                 ? Following.upstreamWhileStarting(s)
-                        .or(() -> s.paused() ? Optional.empty() : RestartAsLeader.standbyDoesNotOpen(s))
+                        .or(() -> s.paused() ? Optional.empty() : RestartAsLeader.releaseIfStandbyStillStarting(s))
                 : Optional.empty();
         if (follow.isPresent()) {
             return follow;
         }
         if (task.kind() == TaskKind.RESTART_REPLICA) {
-            Optional<Decision> calledOff = cancelRestartIfNeeded(s, task);
-            if (calledOff.isPresent()) {
-                return calledOff;
+            Optional<Decision> restartCancelled = cancelRestartIfNeeded(s, task);
+            if (restartCancelled.isPresent()) {
+                return restartCancelled;
             }
         }
         boolean lateStart = task.kind() == TaskKind.START_PRIMARY
@@ -61,7 +61,7 @@ final class RunningTask {
                                 s.now().since(since).compareTo(s.settings().primaryStartTimeout()) > 0)
                         .orElse(false);
         Optional<Decision> cancelled = lateStart
-                ? Successor.ifOneCanLead(
+                ? Successor.ifSuccessorExists(
                         s, () -> s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout"))
                 : Optional.empty();
         if (cancelled.isPresent()) {
@@ -73,10 +73,12 @@ final class RunningTask {
                 && task.kind().keepsPostgresRunning()
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
         // If a failover was requested, wait at most one ttl for the checkpoint that precedes the shutdown.
-        boolean inTheWay = s.isHandingOver(Phase.CHECKPOINT)
+        boolean delaysFailover = s.isHandingOver(Phase.CHECKPOINT)
                 && Handover.isFailover(s)
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        return hangs || inTheWay ? Optional.empty() : s.waitBecause(task.kind().description() + " in progress", SOON);
+        return hangs || delaysFailover
+                ? Optional.empty()
+                : s.waitBecause(task.kind().description() + " in progress", SOON);
     }
 
     /**
@@ -87,9 +89,9 @@ final class RunningTask {
         if (s.postgres().isPrimary()) {
             return s.then(new Action.CancelTask(), "PostgreSQL has become primary: canceling its restart as a standby");
         }
-        boolean heldUp =
+        boolean delayed =
                 s.now().since(restart.startedNanos()).compareTo(s.settings().loopWait()) > 0;
-        return heldUp && s.postgres().isReplica() && s.nobodyLeads() && !s.paused()
+        return delayed && s.postgres().isReplica() && s.nobodyLeads() && !s.paused()
                 ? s.then(
                         new Action.CancelTask(),
                         "there is no leader: canceling the delayed restart, so that this standby can take part in the election")

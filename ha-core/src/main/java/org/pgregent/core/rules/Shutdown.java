@@ -24,7 +24,7 @@ import org.pgregent.core.model.TaskKind;
  */
 final class Shutdown {
 
-    /** After this many failed stops, one minute each, the agent exits and leaves PostgreSQL to the guard. */
+    /** After this many failed stops, one minute each, the agent exits, and the guard has to kill PostgreSQL. */
     private static final int STOPS_MAX = 4;
 
     private static final Duration SOON = Duration.ofMillis(50);
@@ -37,16 +37,16 @@ final class Shutdown {
         }
         if (s.paused()) {
             return s.then(
-                    new Action.End(0, "Leader key is not deleted and Postgresql is not stopped due paused state"),
+                    new Action.Exit(0, "Leader key is not deleted and Postgresql is not stopped due paused state"),
                     "agent shutdown: the cluster is paused, so PostgreSQL and the leader key are left unchanged");
         }
         boolean stopping = s.node().isRunning(TaskKind.STOP);
         if (!stopping && (!s.postgres().isStopped() || s.busy())) {
             return SyncStandby.awaitRelease(s, s.memory()).or(() -> stop(s));
         }
-        Optional<Decision> handOver = s.iLead() ? handOver(s, stopping) : Optional.empty();
-        if (handOver.isPresent()) {
-            return handOver;
+        Optional<Decision> handover = s.iLead() ? handOver(s, stopping) : Optional.empty();
+        if (handover.isPresent()) {
+            return handover;
         }
         if (stopping) {
             return s.waitBecause("agent shutdown: PostgreSQL is stopping", Duration.ofMillis(500));
@@ -59,7 +59,7 @@ final class Shutdown {
                         new Action.ReleaseLeadership(Fencing.lastPosition(s)),
                         "agent shutdown: PostgreSQL is stopped, releasing the leader key")
                 : s.then(
-                        new Action.End(0, "PostgreSQL is stopped; the agent is exiting"),
+                        new Action.Exit(0, "PostgreSQL is stopped; the agent is exiting"),
                         "agent shutdown: PostgreSQL is stopped");
     }
 
@@ -90,7 +90,7 @@ final class Shutdown {
         return withinTimeout && s.leaseHasTime()
                 ? s.waitBecause(waiting, Duration.ofMillis(200))
                 : s.then(
-                        new Action.End(
+                        new Action.Exit(
                                 0,
                                 "Leader key is not deleted and will expire with its lease: the DCS is not accessible"),
                         "agent shutdown: the DCS is not accessible, so the leader key will expire with its lease");
@@ -104,7 +104,7 @@ final class Shutdown {
         int failed = s.memory().failure(TaskKind.STOP).map(f -> f.times()).orElse(0);
         if (failed >= STOPS_MAX) {
             return s.then(
-                    new Action.End(0, "PostgreSQL shutdown failed, leader key not removed."),
+                    new Action.Exit(0, "PostgreSQL shutdown failed, leader key not removed."),
                     "agent shutdown: exiting although PostgreSQL could not be stopped" + s.lastFailure(TaskKind.STOP));
         }
         if (failed == 0 && isWithoutStandbyYet(s)) {
@@ -142,17 +142,18 @@ final class Shutdown {
     private static Optional<Decision> handOver(Situation s, boolean stopping) {
         List<NodeName> candidates = Successor.candidates(s, FailoverRequest.NONE);
         // Without pg_control, assume that this leader was a primary, so that a successor must have all its WAL.
-        boolean wrote = s.postgres()
+        boolean wasPrimary = s.postgres()
                 .control()
                 .map(Control::wasPrimary)
                 .orElse(s.memory().handover().progress().isPresent()
                         || s.postgres().dataDir() == DataDir.INACCESSIBLE);
         boolean waiting = s.isHandingOver(Phase.CONFIRM);
-        if (!wrote || candidates.isEmpty() && !waiting) {
+        if (!wasPrimary || candidates.isEmpty() && !waiting) {
             return Optional.empty();
         }
-        Optional<Control> end = Successor.cleanShutdown(s, s.memory().handover().progress());
-        if (end.isEmpty()) {
+        Optional<Control> control =
+                Successor.cleanShutdown(s, s.memory().handover().progress());
+        if (control.isEmpty()) {
             return stopping
                     ? Optional.empty()
                     : Successor.afterStopTimeout(s)
@@ -166,20 +167,20 @@ final class Shutdown {
         }
         boolean answered = s.node().peers().areFresh(confirming.get().sinceNanos(), s.now());
         Optional<NodeName> successor =
-                answered ? Successor.firstWithAllWal(s, candidates, end.get()) : Optional.empty();
+                answered ? Successor.firstWithAllWal(s, candidates, control.get()) : Optional.empty();
         if (successor.isPresent()) {
             return s.then(
-                    new Action.HandOver(end.get().checkpoint(), Successor.statusVersion(s)),
+                    new Action.ReleaseAtPosition(control.get().checkpoint(), Successor.statusVersion(s)),
                     "agent shutdown: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(successor.get(), end.get().checkpoint()));
+                            .formatted(successor.get(), control.get().checkpoint()));
         }
         Duration waited = s.now().since(confirming.get().sinceNanos());
         if (!stopping && (waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0 || !anyRuns(s, candidates))) {
             return exitKeepingLeaderKey(
                     s,
-                    end.map(Control::checkpoint),
+                    control.map(Control::checkpoint),
                     "no member confirmed that it has received the shutdown checkpoint at "
-                            + end.get().checkpoint());
+                            + control.get().checkpoint());
         }
         return queryCandidates(s, candidates, s.memory());
     }
@@ -194,7 +195,7 @@ final class Shutdown {
         String waiting = "agent shutdown: waiting until a member has received the shutdown checkpoint";
         return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s)
                 ? s.thenSoon(waiting, next, SOON)
-                : s.then(new Action.AskPeers(candidates), waiting, next);
+                : s.then(new Action.ProbeMembers(candidates), waiting, next);
     }
 
     /** Publishes the last WAL position before exiting, so that the next leader's lag can be checked against it. */
@@ -210,7 +211,7 @@ final class Shutdown {
                     "agent shutdown: %s; publishing this node's last WAL position".formatted(why));
         }
         return s.then(
-                new Action.End(0, "Leader key is not deleted and will expire with its lease: " + why),
+                new Action.Exit(0, "Leader key is not deleted and will expire with its lease: " + why),
                 "agent shutdown: %s: keeping the leader key until its lease expires, because only this node is known to have all WAL"
                         .formatted(why));
     }

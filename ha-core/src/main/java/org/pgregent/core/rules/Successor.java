@@ -36,7 +36,7 @@ final class Successor {
 
     private Successor() {}
 
-    /** Returns the members that may take over. Only a failover's named candidate need not be in the /sync key. */
+    /** Returns the members that may take over. They must be in the /sync key, unless named in a manual failover. */
     static List<NodeName> candidates(Situation s, FailoverRequest request) {
         return s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me())
@@ -49,12 +49,12 @@ final class Successor {
     }
 
     /** Queries the members, and returns the {@code stepDown} decision only if one of them can become the leader. */
-    static Optional<Decision> ifOneCanLead(Situation s, Supplier<Optional<Decision>> stepDown) {
+    static Optional<Decision> ifSuccessorExists(Situation s, Supplier<Optional<Decision>> stepDown) {
         Verdict verdict = Race.checkForSuccessor(s);
-        if (verdict instanceof Verdict.QueryMembers ask) {
+        if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
-                    new Action.AskPeers(ask.members()),
-                    "checking whether another member can take over: querying " + ask.members());
+                    new Action.ProbeMembers(query.members()),
+                    "checking whether another member can take over: querying " + query.members());
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause("checking whether another member can take over: " + wait.reason(), wait.atMost());
         }
@@ -155,25 +155,24 @@ final class Successor {
                 : Optional.empty();
     }
 
-    static Optional<NodeName> firstWithAllWal(Situation s, List<NodeName> candidates, Control end) {
+    static Optional<NodeName> firstWithAllWal(Situation s, List<NodeName> candidates, Control control) {
         return candidates.stream()
                 .map(name -> answer(s, name))
-                .filter(a -> hasAllWal(a, end))
+                .filter(a -> hasAllWal(a, control))
                 .map(PeerAnswer::name)
                 .findFirst();
     }
 
     /**
-     * Returns whether the peer has received the old primary's shutdown checkpoint record, so that its position is just
-     * past the record's start. That record is the last, so a peer that is far past it must be on another timeline.
+     * Returns whether the peer has received the old primary's last WAL record, the shutdown checkpoint. Its position is then just past that record's start. A peer that is much further ahead must be on another timeline.
      */
-    private static boolean hasAllWal(PeerAnswer peer, Control end) {
+    private static boolean hasAllWal(PeerAnswer peer, Control control) {
         return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()
                 && !peer.writable()
-                && peer.timeline().equals(Optional.of(end.timeline()))
+                && peer.timeline().equals(Optional.of(control.timeline()))
                 && peer.position()
-                        .map(p ->
-                                p.isAfter(end.checkpoint()) && end.checkpoint().behind(p) <= LAST_RECORD_MAX)
+                        .map(p -> p.isAfter(control.checkpoint())
+                                && control.checkpoint().behind(p) <= LAST_RECORD_MAX)
                         .orElse(false);
     }
 

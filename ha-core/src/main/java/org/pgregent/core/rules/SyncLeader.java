@@ -116,10 +116,10 @@ final class SyncLeader {
      * the file stayed and this leader crashed, neither it nor any other node could be elected.
      */
     private static Optional<Decision> markCaughtUp(Situation s) {
-        if (s.backingOff(TaskKind.NOTE_CAUGHT_UP)) {
-            return s.postgres().isPrimary() ? Optional.empty() : giveUp(s, TaskKind.NOTE_CAUGHT_UP);
+        if (s.backingOff(TaskKind.RECORD_CAUGHT_UP)) {
+            return s.postgres().isPrimary() ? Optional.empty() : giveUp(s, TaskKind.RECORD_CAUGHT_UP);
         }
-        return s.start(new Action.NoteCaughtUp(), "this cloned node is now the leader: marking it as caught up");
+        return s.start(new Action.RecordCaughtUp(), "this cloned node is now the leader: marking it as caught up");
     }
 
     private static Optional<Decision> enable(Situation s) {
@@ -182,13 +182,13 @@ final class SyncLeader {
                     .map(SyncState.Sender::pid)
                     .toList();
             // Terminate these WAL senders at most once per loop_wait, so that reconnects cannot block other rules.
-            boolean justEnded = Optional.ofNullable(
+            boolean justTerminated = Optional.ofNullable(
                             s.memory().sync().misused().get(member.name().value()))
                     .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
                     .isPresent();
-            if (!pids.isEmpty() && !justEnded) {
+            if (!pids.isEmpty() && !justTerminated) {
                 return s.start(
-                        new Action.EndSenders(pids),
+                        new Action.TerminateSenders(pids),
                         "a foreign replication connection has the name of member %s and could confirm commits in its place: terminating the connection; give that client another application_name"
                                 .formatted(member.name()),
                         s.memory().with(s.memory().sync().misusing(s, member.name())));
@@ -218,8 +218,8 @@ final class SyncLeader {
                 .filter(next -> !next.equals(sync))
                 .flatMap(next ->
                         write(s, next, describeSilentStandbys(s, sync, next) + "removing synchronous standbys"));
-        Optional<Decision> towardsInForce = memory.has(names, Phase.SET) ? await(s, names) : set(s, names);
-        return sync.quorum() == 0 ? fewer.or(() -> towardsInForce) : towardsInForce.or(() -> fewer);
+        Optional<Decision> applyNames = memory.has(names, Phase.SET) ? await(s, names) : set(s, names);
+        return sync.quorum() == 0 ? fewer.or(() -> applyNames) : applyNames.or(() -> fewer);
     }
 
     private static String describeSilentStandbys(Situation s, SyncView sync, SyncView next) {

@@ -26,16 +26,16 @@ final class SyncStandby {
             return Optional.empty();
         }
         if (memory.goal().isEmpty()) {
-            boolean justAsked = s.node().peers().pending()
+            boolean justQueried = s.node().peers().pending()
                     || s.node()
                             .peers()
                             .queriedNanos()
                             .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
                             .isPresent();
-            return justAsked
+            return justQueried
                     ? Optional.empty()
                     : s.then(
-                            new Action.AskPeers(
+                            new Action.ProbeMembers(
                                     List.of(s.leaderMember().orElseThrow().name())),
                             "a cloned node must catch up before it counts as a synchronous standby: querying the leader's WAL position at "
                                     + s.leaderMember()
@@ -44,8 +44,8 @@ final class SyncStandby {
         }
         boolean reached =
                 s.walEnd().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
-        return reached && !s.backingOff(TaskKind.NOTE_CAUGHT_UP)
-                ? s.start(new Action.NoteCaughtUp(), "this cloned standby has caught up with the leader")
+        return reached && !s.backingOff(TaskKind.RECORD_CAUGHT_UP)
+                ? s.start(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
                 : Optional.empty();
     }
 

@@ -25,17 +25,17 @@ public final class SyncStandbySelector {
                 .filter(member -> isEligible(s, sync, member))
                 .toList();
         Lsn furthest = eligible.stream().map(member -> position(s, member)).reduce(Lsn.ZERO, Lsn::max);
-        List<MemberView> inOrder = eligible.stream()
+        List<MemberView> ranked = eligible.stream()
                 .filter(member ->
                         settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
                 .sorted(bestFirst(s, sync))
                 .toList();
         // Quorum mode uses all eligible standbys, but those tagged nofailover only to reach synchronous_node_count: if
         // only nofailover standbys had confirmed a commit, no node could be promoted.
-        Stream<MemberView> quorum = inOrder.stream()
+        Stream<MemberView> quorum = ranked.stream()
                 .filter(member -> settings.isQuorum() && !member.tags().noFailover());
         NavigableSet<String> chosen =
-                StandbyNames.setOf(Stream.concat(inOrder.stream().limit(settings.nodeCount()), quorum)
+                StandbyNames.setOf(Stream.concat(ranked.stream().limit(settings.nodeCount()), quorum)
                         .map(member -> member.name().value()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
     }
@@ -123,8 +123,8 @@ public final class SyncStandbySelector {
      */
     public static List<Sender> foreignSenders(Situation s, MemberView member) {
         List<Sender> named = senders(s, member.name().value());
-        boolean apart = !member.replicationState().equals(Optional.of("streaming"));
-        boolean tooMany = named.size() > (apart && s.settings().useSlots() ? 0 : 1);
+        boolean notStreaming = !member.replicationState().equals(Optional.of("streaming"));
+        boolean tooMany = named.size() > (notStreaming && s.settings().useSlots() ? 0 : 1);
         return tooMany
                 ? named.stream().filter(sender -> !hasSlotOf(sender, member)).toList()
                 : List.of();

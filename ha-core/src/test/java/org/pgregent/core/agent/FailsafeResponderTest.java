@@ -34,10 +34,10 @@ class FailsafeResponderTest {
 
     @ParameterizedTest
     @CsvSource({"http://old, true", "http://new, false"})
-    void onlyTheAcceptedPrimaryItselfCanReportThatItIsDown(String answering, boolean freed) {
-        FailsafeResponder acceptances =
+    void onlyTheAcceptedPrimaryItselfCanReportThatItIsDown(String answering, boolean released) {
+        FailsafeResponder responder =
                 new FailsafeResponder(stub(Failsafe.class, Map.of(N1, TTL)), stub(Clock.class, 0L));
-        DcsSnapshot store = new DcsSnapshot(new TreeMap<>(
+        DcsSnapshot snapshot = new DcsSnapshot(new TreeMap<>(
                 Map.of("/c/failsafe", json("n1", "http://old"), "/c/members/n1", json("api_url", answering))));
         NodeView n2 = new NodeView(
                 new NodeName("n2"),
@@ -53,13 +53,13 @@ class FailsafeResponderTest {
                 false,
                 List.of(),
                 Membership.NONE);
-        acceptances.updateState(
-                new ClusterLayout("/c").parse(store, 0), n2, Settings.from(new DynamicConfig(Map.of()), TTL), false);
+        responder.updateState(
+                new ClusterLayout("/c").parse(snapshot, 0), n2, Settings.from(new DynamicConfig(Map.of()), TTL), false);
 
-        acceptances.releaseDemotedPrimaries(
+        responder.releaseDemotedPrimaries(
                 new PeerAnswers(Optional.of(TTL.toNanos() / 2), false, List.of(PeerAnswer.down(N1))));
 
-        assertThat(acceptances.mayBecomePrimary()).isEqualTo(freed);
+        assertThat(responder.mayBecomePrimary()).isEqualTo(released);
     }
 
     private static DcsSnapshot.Entry json(String field, String value) {

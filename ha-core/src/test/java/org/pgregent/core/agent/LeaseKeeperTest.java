@@ -28,7 +28,7 @@ class LeaseKeeperTest {
 
     private long now = Duration.ofHours(1).toNanos();
     private Duration responseDelay = Duration.ZERO;
-    private boolean answersGetLost;
+    private boolean responsesGetLost;
     private boolean renewalsGetLost;
     private boolean revocationsGetLost;
     private Duration longestTtl = Duration.ofHours(1);
@@ -45,7 +45,7 @@ class LeaseKeeperTest {
             return Instant.EPOCH;
         }
     };
-    private final MemoryDcsServer store = new MemoryDcsServer(() -> now, Duration.ofSeconds(1));
+    private final MemoryDcsServer dcs = new MemoryDcsServer(() -> now, Duration.ofSeconds(1));
     private final LeaseKeeper keeper = new LeaseKeeper(new SlowDcs(), clock);
     private final Settings settings = settings(30);
 
@@ -81,7 +81,7 @@ class LeaseKeeperTest {
         runCycle();
         LeaseView before = keeper.view();
         advanceSeconds(10);
-        answersGetLost = true;
+        responsesGetLost = true;
 
         assertThat(runCycle()).isFalse();
 
@@ -149,7 +149,7 @@ class LeaseKeeperTest {
      */
     @Test
     void anInheritedLeaseKeepsItsTtlWhileThisNodeMayBeWritable() throws DcsException {
-        Lease old = store.grant(Duration.ofSeconds(30));
+        Lease old = dcs.grant(Duration.ofSeconds(30));
         previousLease = Optional.of(old);
 
         keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
@@ -170,7 +170,7 @@ class LeaseKeeperTest {
      */
     @Test
     void anInheritedLeaseIsKeptIfItsFirstRenewalGetsNoResponse() throws DcsException {
-        Lease old = store.grant(Duration.ofSeconds(30));
+        Lease old = dcs.grant(Duration.ofSeconds(30));
         previousLease = Optional.of(old);
         renewalsGetLost = true;
 
@@ -228,11 +228,11 @@ class LeaseKeeperTest {
 
     /** A DCS client that can delay its responses, or fail a request with an unknown outcome. */
     private final class SlowDcs implements Dcs {
-        private final Dcs memory = new MemoryDcs(store);
+        private final Dcs memory = new MemoryDcs(dcs);
 
         private void answer() throws DcsException {
             now += responseDelay.toNanos();
-            if (answersGetLost) {
+            if (responsesGetLost) {
                 throw new DcsIndeterminateException("no answer");
             }
         }

@@ -21,16 +21,16 @@ class StatusBoardTest {
     @Test
     void aFailingListenerAffectsNeitherTheAgentNorOtherListeners() {
         StatusBoard board = new StatusBoard();
-        List<StatusBoard.Cycle> heard = new ArrayList<>();
-        board.onCycle(pass -> {
+        List<StatusBoard.Cycle> received = new ArrayList<>();
+        board.onCycle(cycle -> {
             throw new IllegalArgumentException("a blank in a URL");
         });
-        board.onCycle(heard::add);
+        board.onCycle(received::add);
         Decision decision =
                 new Decision(new Action.Wait(), "no action", Memory.startingAt(0), Duration.ofSeconds(1), "a rule");
 
         board.publish(new StatusBoard.Cycle(ClusterView.UNKNOWN, null, null, decision, 0, Instant.EPOCH));
 
-        assertThat(heard).hasSize(1);
+        assertThat(received).hasSize(1);
     }
 }

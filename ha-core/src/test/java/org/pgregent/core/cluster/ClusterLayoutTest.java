@@ -45,11 +45,11 @@ class ClusterLayoutTest {
                 "10-one-gone"
             })
     void everyCapturedSnapshotRoundTripsByteForByte(String situation) throws IOException {
-        DcsSnapshot store = captured(situation);
+        DcsSnapshot snapshot = captured(situation);
 
-        ClusterView view = layout.parse(store, 7);
+        ClusterView view = layout.parse(snapshot, 7);
 
-        store.entries()
+        snapshot.entries()
                 .forEach((key, entry) ->
                         assertThat(text(writtenBack(view, key))).as(key).isEqualTo(entry.text()));
         assertThat(view.members()).isNotEmpty();
@@ -106,9 +106,9 @@ class ClusterLayoutTest {
         assertThat(parseFailover("n0:n1"))
                 .isEqualTo(new FailoverRequest(Optional.of("n0"), Optional.of("n1"), Optional.empty()));
         assertThat(parseFailover(":n1").isSwitchover()).isFalse();
-        for (String nothing :
+        for (String invalid :
                 List.of("{}", "", "[]", "{\"leader\":null}", "{\"member\":\"\"}", "nonsense", "{broken:")) {
-            assertThat(parseFailover(nothing)).as(nothing).isEqualTo(FailoverRequest.NONE);
+            assertThat(parseFailover(invalid)).as(invalid).isEqualTo(FailoverRequest.NONE);
         }
     }
 
@@ -129,13 +129,13 @@ class ClusterLayoutTest {
     @Test
     void aStatusUpdateKeepsSlotsAndUnknownFields() throws IOException {
         ClusterView view = layout.parse(captured("01-three-nodes"), 7);
-        Map<String, Object> strange = new java.util.LinkedHashMap<>(
+        Map<String, Object> withUnknownField = new java.util.LinkedHashMap<>(
                 view.status().orElseThrow().value().fields());
-        strange.put("weather", "fine");
+        withUnknownField.put("weather", "fine");
 
         byte[] written = layout.renderStatus(
                 new StatusUpdate(Optional.of(new Lsn(99)), Map.of(), List.of(), Optional.empty()),
-                Optional.of(new org.pgregent.core.model.StatusView(strange)));
+                Optional.of(new org.pgregent.core.model.StatusView(withUnknownField)));
 
         assertThat(text(written))
                 .isEqualTo("{\"optime\":99,\"slots\":{\"n1\":83886080,\"n2\":83886080,\"n0\":83886080},"

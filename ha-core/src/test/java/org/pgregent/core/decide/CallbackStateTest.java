@@ -47,9 +47,9 @@ class CallbackStateTest {
         "a replica is cloned,            -/CLONE! -/START_REPLICA! R1!, on_start replica",
         "an agent finds a server,        R1! R1!, on_start replica",
         "a promotion,                    R1! R1/PROMOTE P1/PROMOTE P1, on_start replica; on_role_change primary",
-        "handing over,                   P1 P1/STOP -/STOP -! -/START_REPLICA! R2!,"
+        "a switchover,                   P1 P1/STOP -/STOP -! -/START_REPLICA! R2!,"
                 + " on_start primary; on_stop demoted; on_role_change replica",
-        "a hand-over taken back,         P1 -/STOP -/START_PRIMARY P2,"
+        "a switchover is rolled back,    P1 -/STOP -/START_PRIMARY P2,"
                 + " on_start primary; on_stop demoted; on_role_change primary",
         "a leader's server crashed,      P1 - -/START_PRIMARY P2, on_start primary; on_start primary",
         "a replica's server crashed,     R1! -! -/START_REPLICA! R2!, on_start replica; on_start replica",
@@ -58,23 +58,23 @@ class CallbackStateTest {
         "a replica is restarted,         R1! R1/RESTART_REPLICA! -/RESTART_REPLICA! R2/RESTART_REPLICA! R2!,"
                 + " on_start replica; on_restart replica",
         "a leader is restarted,          P1 -/RESTART_PRIMARY P2/RESTART_PRIMARY, on_start primary; on_restart primary",
-        "a restart fails and costs it,   P1 -/RESTART_PRIMARY - -!, on_start primary; on_role_change demoted",
-        "a replica is made anew,         R1! -/REINITIALIZE! -/START_REPLICA! R2!,"
+        "a leader's restart fails,       P1 -/RESTART_PRIMARY - -!, on_start primary; on_role_change demoted",
+        "a replica is reinitialized,     R1! -/REINITIALIZE! -/START_REPLICA! R2!,"
                 + " on_start replica; on_stop replica; on_start replica",
-        "the end of a replica's agent,   R1! -/STOP! -/STOP!, on_start replica; on_stop replica",
-        "the end of a leader's agent,    P1 P1/STOP. -/STOP., on_start primary; on_stop primary",
-        "the store is away,              P1 P1? -/STOP? -/START_REPLICA? R2?,"
+        "a replica's agent exits,        R1! -/STOP! -/STOP!, on_start replica; on_stop replica",
+        "a leader's agent exits,         P1 P1/STOP. -/STOP., on_start primary; on_stop primary",
+        "the DCS is unreachable,         P1 P1? -/STOP? -/START_REPLICA? R2?,"
                 + " on_start primary; on_stop demoted; on_role_change replica",
     })
-    void runsTheExpectedCallbacks(String what, String seen, String expected) {
+    void runsTheExpectedCallbacks(String description, String states, String expected) {
         CallbackState callbackState = CallbackState.NOTHING;
         List<String> callbacks = new ArrayList<>();
-        for (String observed : seen.trim().split(" ")) {
+        for (String observed : states.trim().split(" ")) {
             CallbackState.Next next = callbackState.after(cluster(observed), node(observed), false);
             callbackState = next.reported();
             next.callback().map(CallbackStateTest::format).ifPresent(callbacks::add);
         }
-        assertThat(String.join("; ", callbacks)).as(what).isEqualTo(expected);
+        assertThat(String.join("; ", callbacks)).as(description).isEqualTo(expected);
     }
 
     private static String format(Callback callback) {

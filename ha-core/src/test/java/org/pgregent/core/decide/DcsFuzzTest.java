@@ -69,23 +69,23 @@ class DcsFuzzTest {
     @Test
     void malformedDcsValuesNeverMakeADecisionThrow() throws IOException {
         ClusterLayout layout = new ClusterLayout(BASE);
-        List<Map<String, String>> stores = new ArrayList<>();
+        List<Map<String, String>> snapshots = new ArrayList<>();
         for (String name : List.of("01-three-nodes", "05-quorum", "06-failsafe-and-permanent-slot", "07-scheduled")) {
-            stores.add(captured(name));
+            snapshots.add(captured(name));
         }
-        List<ScenariosTest.ScenarioCase> stories = ScenariosTest.cases();
+        List<ScenariosTest.ScenarioCase> scenarios = ScenariosTest.cases();
         for (int i = 0; i < 10_000; i++) {
-            Map<String, String> store = new TreeMap<>(stores.get(i % stores.size()));
+            Map<String, String> contents = new TreeMap<>(snapshots.get(i % snapshots.size()));
             for (int changes = random.nextInt(4); changes >= 0; changes--) {
-                List<String> keys = List.copyOf(store.keySet());
-                store.compute(keys.get(random.nextInt(keys.size())), (key, value) -> corrupt(String.valueOf(value)));
+                List<String> keys = List.copyOf(contents.keySet());
+                contents.compute(keys.get(random.nextInt(keys.size())), (key, value) -> corrupt(String.valueOf(value)));
             }
-            ScenariosTest.ScenarioCase story = stories.get(random.nextInt(stories.size()));
+            ScenariosTest.ScenarioCase scenario = scenarios.get(random.nextInt(scenarios.size()));
             assertThatCode(() -> {
-                        ClusterView view = layout.parse(snapshot(store), Scenario.NOW);
-                        Scenario.parse(story.situation()).decide(DECIDER, view);
+                        ClusterView view = layout.parse(snapshot(contents), Scenario.NOW);
+                        Scenario.parse(scenario.situation()).decide(DECIDER, view);
                     })
-                    .as("%s with %s", story.situation(), store)
+                    .as("%s with %s", scenario.situation(), contents)
                     .doesNotThrowAnyException();
         }
     }
@@ -125,9 +125,9 @@ class DcsFuzzTest {
         return UNEXPECTED_VALUES.get(random.nextInt(UNEXPECTED_VALUES.size()));
     }
 
-    private static DcsSnapshot snapshot(Map<String, String> store) {
+    private static DcsSnapshot snapshot(Map<String, String> contents) {
         TreeMap<String, Entry> entries = new TreeMap<>();
-        store.forEach((key, value) -> entries.put(
+        contents.forEach((key, value) -> entries.put(
                 key, new Entry(value.getBytes(StandardCharsets.UTF_8), new Version("1"), Optional.of("lease-1"))));
         return new DcsSnapshot(entries);
     }
@@ -135,17 +135,17 @@ class DcsFuzzTest {
     /** Loads a captured DCS snapshot and gives it the system identifier that the scenarios use. */
     private static Map<String, String> captured(String situation) throws IOException {
         try (InputStream in = DcsFuzzTest.class.getResourceAsStream("/captured/" + situation + ".json")) {
-            Map<String, String> store = new TreeMap<>();
+            Map<String, String> contents = new TreeMap<>();
             JSON.readTree(in)
                     .properties()
-                    .forEach(
-                            e -> store.put(e.getKey(), e.getValue().get("value").asText()));
-            store.put(BASE + "/initialize", Scenario.ID);
-            store.put(
+                    .forEach(e ->
+                            contents.put(e.getKey(), e.getValue().get("value").asText()));
+            contents.put(BASE + "/initialize", Scenario.ID);
+            contents.put(
                     BASE + "/history",
                     "[[1,25149760,\"no recovery target specified\",\"2026-01-01T00:00:00+00:00\",\"n1\"]]");
-            assertThat(store).containsKey(BASE + "/status");
-            return store;
+            assertThat(contents).containsKey(BASE + "/status");
+            return contents;
         }
     }
 }

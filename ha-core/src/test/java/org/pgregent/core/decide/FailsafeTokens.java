@@ -75,20 +75,20 @@ record FailsafeTokens(Map<String, String> tokens) {
                 get("patroni"));
     }
 
-    private FailsafeMap map(String word) {
+    private FailsafeMap map(String token) {
         return FailsafeMap.of(
-                names(word).collect(Collectors.toMap(name -> name, name -> "http://" + name + ":8008/patroni")));
+                names(token).collect(Collectors.toMap(name -> name, name -> "http://" + name + ":8008/patroni")));
     }
 
-    private Stream<String> names(String word) {
-        return get(word).stream().flatMap(names -> Stream.of(names.split(",")));
+    private Stream<String> names(String token) {
+        return get(token).stream().flatMap(names -> Stream.of(names.split(",")));
     }
 
-    private Optional<Long> nanos(String word) {
-        return get(word).map(seconds -> Long.parseLong(seconds) * SECOND);
+    private Optional<Long> nanos(String token) {
+        return get(token).map(seconds -> Long.parseLong(seconds) * SECOND);
     }
 
-    private Optional<String> get(String word) {
-        return Optional.ofNullable(tokens.get(word));
+    private Optional<String> get(String token) {
+        return Optional.ofNullable(tokens.get(token));
     }
 }

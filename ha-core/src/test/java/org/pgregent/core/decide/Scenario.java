@@ -43,27 +43,27 @@ import org.pgregent.core.model.Versioned;
  *
  * <pre>
  * cluster leader=n2 init=ID optime=100 history=1/n2
- *     away                       the DCS is unreachable
+ *     unreachable                the DCS is unreachable
  *     leader=NAME/other          the leader key is not attached to this node's lease
  *     failover=n1/n2@+60s        leader/candidate, both optional, and the scheduled time
  *     published=n2:95,perm:90    the slot positions in the /status key
- *     given=2                    the last timeline reserved for a promotion (memory next=2: by this node)
+ *     reserved-tl=2              the last timeline reserved for a promotion (memory next=2: by this node)
  * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
- *     ours                       runs pgregent
+ *     pgregent                   runs pgregent
  *     outside                    follows a primary that is not a member in this DCS
- *     apart                      does not stream from this node
+ *     not-streaming              does not stream from this node
  *     promoted                   is about to become primary
- * node replica lsn=90 tl=1 started=-60s pending order=restart/role:replica
+ * node replica lsn=90 tl=1 started=-60s pending request=restart/role:replica
  *     lease=none|lost|15s        15s is the time until a primary must stop
  *     old-ttl                    the ttl of the lease differs from the configured ttl
  *     guard=absent|idle|armed
- *     stranger                   was never a member of this cluster
+ *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
  *     copied, moved              was a member on another machine, or under another scope
  *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin
  *     slots=a:logical,b:failover,c:synced   (failover and synced slots exist since PostgreSQL 17)
  *     tl=2 fork=70               left timeline 1 at LSN 70; with history=1 the cluster left it at 50
- *     replica short              replay has paused because the primary has a higher max_connections
+ *     replica low-parameters     replay has paused because the primary has a higher max_connections
  *     replica replay-paused      an operator has paused replay
  *     running rejects            PostgreSQL rejects the agent's credentials
  *     starting shutting-down     a smart shutdown is in progress
@@ -71,8 +71,10 @@ import org.pgregent.core.model.Versioned;
  * settings pause use_pg_rewind ttl=30 ignore_slots=type:logical,name:a
  *     slots                      one permanent physical slot, perm; slots=a:logical defines others
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
- *     handedOver=1s tookIt unseen=25s away back=2s decided=100 onceMore withData=n2 ledBefore
- *     received=100 receivedFor=8s restarting=CHECKPOINT planned=+60s/role:replica
+ *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2 ledBefore
+ *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
+ *     acquiredOnRequest          this node acquired the leader key because of the /failover key
+ *     backoff=20s                how much longer this node stays out of the leader election
  *     broken=400s                the time since the primary's last sign of life
  *     standbysAt=90              the members' WAL position in the previous HA cycle
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
@@ -101,26 +103,26 @@ final class Scenario {
         private final Map<String, String> tokens = new LinkedHashMap<>();
 
         Tokens(String line) {
-            for (String word : line.trim().split("\\s+")) {
-                int eq = word.indexOf('=');
-                tokens.put(eq < 0 ? word : word.substring(0, eq), eq < 0 ? "" : word.substring(eq + 1));
+            for (String token : line.trim().split("\\s+")) {
+                int eq = token.indexOf('=');
+                tokens.put(eq < 0 ? token : token.substring(0, eq), eq < 0 ? "" : token.substring(eq + 1));
             }
         }
 
-        boolean has(String word) {
-            return tokens.containsKey(word);
+        boolean has(String token) {
+            return tokens.containsKey(token);
         }
 
-        Optional<String> get(String word) {
-            return Optional.ofNullable(tokens.get(word));
+        Optional<String> get(String token) {
+            return Optional.ofNullable(tokens.get(token));
         }
 
-        Optional<Long> number(String word) {
-            return get(word).map(Long::parseLong);
+        Optional<Long> number(String token) {
+            return get(token).map(Long::parseLong);
         }
 
-        Optional<Duration> time(String word) {
-            return get(word).map(Scenario::seconds);
+        Optional<Duration> time(String token) {
+            return get(token).map(Scenario::seconds);
         }
     }
 
@@ -160,9 +162,9 @@ final class Scenario {
         return decider.decide(cluster, nodeView(settings), settings, now, memoryNow());
     }
 
-    private void settings(Tokens words) {
+    private void settings(Tokens line) {
         Map<String, Object> postgresql = new LinkedHashMap<>();
-        words.tokens.forEach((name, value) -> {
+        line.tokens.forEach((name, value) -> {
             Object given = value.isEmpty() ? Boolean.TRUE : value;
             if (name.startsWith("use_") || name.startsWith("remove_") || name.equals("pre_promote")) {
                 postgresql.put(name, given);
@@ -200,15 +202,15 @@ final class Scenario {
         if (w.has("outside")) {
             fields.put(MemberView.OUTSIDE, "far:5432");
         }
-        if (w.has("apart")) {
-            fields.put("apart", true);
+        if (w.has("not-streaming")) {
+            fields.put("not-streaming", true);
         }
         if (w.has("no-checkpoint")) {
             fields.put("checkpoint_after_promote", false);
         }
         w.get("tags").ifPresent(t -> fields.put("tags", tags(t)));
         w.number("lsn").ifPresent(l -> fields.put("xlog_location", l));
-        if (w.has("ours")) {
+        if (w.has("pgregent")) {
             fields.put("regent_version", "1");
         }
         w.number("tl").ifPresent(t -> fields.put("timeline", t));
@@ -240,7 +242,7 @@ final class Scenario {
                 cluster.get("sync").map(SyncTokens::key),
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history));
-        return cluster.has("away") ? view.unreachable("the store does not answer") : view;
+        return cluster.has("unreachable") ? view.unreachable("the store does not answer") : view;
     }
 
     /**
@@ -249,8 +251,8 @@ final class Scenario {
      */
     private List<MemberView> membersIncludingSelf() {
         List<MemberView> all = new ArrayList<>(members);
-        boolean told = members.stream().anyMatch(m -> m.name().value().equals("n1"));
-        if (!told && node.has("replica") && cluster.get("leader").equals(Optional.of("n1"))) {
+        boolean listed = members.stream().anyMatch(m -> m.name().value().equals("n1"));
+        if (!listed && node.has("replica") && cluster.get("leader").equals(Optional.of("n1"))) {
             all.add(member("n1 promoted"));
         }
         return all;
@@ -258,7 +260,7 @@ final class Scenario {
 
     private List<PostgresView.Replica> streamingMembers() {
         return members.stream()
-                .filter(m -> !m.name().value().equals("n1") && !m.fields().containsKey("apart"))
+                .filter(m -> !m.name().value().equals("n1") && !m.fields().containsKey("not-streaming"))
                 .map(m -> m.name().value())
                 .map(name -> new PostgresView.Replica(
                         "replicator", name, name, "streaming", "async", 0, Optional.of(new Lsn(100))))
@@ -273,7 +275,7 @@ final class Scenario {
             positions.replaceAll((slot, lsn) -> Long.parseLong(lsn.toString()));
             fields.put("slots", positions);
         });
-        cluster.number("given").ifPresent(timeline -> fields.put(StatusView.TIMELINE, timeline));
+        cluster.number("reserved-tl").ifPresent(timeline -> fields.put(StatusView.TIMELINE, timeline));
         return fields.isEmpty() ? Optional.empty() : Optional.of(new Versioned<>(new StatusView(fields), "v-status"));
     }
 
@@ -358,35 +360,35 @@ final class Scenario {
      */
     private Membership membership() {
         boolean moved = node.has("moved");
-        Optional<SystemId> here = node.has("stranger") || moved
+        Optional<SystemId> here = node.has("never-member") || moved
                 ? Optional.empty()
                 : Optional.of(new SystemId(node.has("upgraded") ? OTHER_ID : ID));
         return new Membership(here, moved ? Optional.of(new SystemId(ID)) : Optional.empty(), node.has("copied"));
     }
 
     /**
-     * Parses the operator's request from a token such as {@code order=restart/role:replica}. The request kinds are
-     * {@code restart}, {@code planned} (a restart scheduled in an hour), {@code unplanned} (cancels the scheduled
-     * restart) and {@code copy} (reinit, also as {@code copy/force} or {@code copy/from_leader}).
+     * Parses the operator's request from a token such as {@code request=restart/role:replica}. The request kinds are
+     * {@code restart}, {@code schedule-restart} (a restart scheduled in an hour), {@code cancel-restart} (cancels the scheduled
+     * restart) and {@code reinit} (also as {@code reinit/force} or {@code reinit/from_leader}).
      */
     private List<NodeRequest.Submitted> requests() {
-        return node.get("order").stream()
+        return node.get("request").stream()
                 .map(text -> {
                     String[] parts = text.split("/", 2);
                     String rest = parts.length > 1 ? parts[1] : "";
                     RestartRequest request = new RestartRequest(rest.isEmpty() ? Map.of() : tags(rest));
-                    NodeRequest order =
+                    NodeRequest nodeRequest =
                             switch (parts[0]) {
                                 case "restart" -> new NodeRequest.Restart(request);
-                                case "planned" ->
+                                case "schedule-restart" ->
                                     new NodeRequest.PlanRestart(
                                             WALL.plusSeconds(3600).toString(), request);
-                                case "unplanned" -> new NodeRequest.CancelRestart();
-                                case "copy" ->
+                                case "cancel-restart" -> new NodeRequest.CancelRestart();
+                                case "reinit" ->
                                     new NodeRequest.Reinitialize(rest.equals("force"), rest.equals("from_leader"));
                                 default -> throw new IllegalArgumentException("not understood: " + text);
                             };
-                    return new NodeRequest.Submitted(7, order);
+                    return new NodeRequest.Submitted(7, nodeRequest);
                 })
                 .toList();
     }
@@ -414,9 +416,11 @@ final class Scenario {
                                         ? Optional.empty()
                                         : timeline.or(() -> Optional.of(new Timeline(1))),
                                 Optional.empty(),
-                                node.has("short") || node.has("replay-paused"),
+                                node.has("low-parameters") || node.has("replay-paused"),
                                 Optional.empty(),
-                                node.has("short") ? Optional.of("max_connections = 200, here 100") : Optional.empty())
+                                node.has("low-parameters")
+                                        ? Optional.of("max_connections = 200, here 100")
+                                        : Optional.empty())
                         : PostgresView.Wal.UNKNOWN;
         boolean data = dir == PostgresView.DataDir.PRESENT;
         return new PostgresView(
@@ -568,14 +572,14 @@ final class Scenario {
         long started = ago("started").orElse(NOW - Duration.ofMinutes(5).toNanos());
         return new Memory(
                 started,
-                memory.get("ending"),
+                memory.get("exiting"),
                 dcsMemory(started),
                 leaderMemory(),
                 new FencingMemory(
                         memory.has("mustStop"), memory.has("outageStopped"), ago("guardTried"), failsafe.memory()),
                 new RaceMemory(
-                        memory.time("resting").map(d -> NOW + d.toNanos()),
-                        memory.has("tookIt") ? Optional.of("v-failover") : Optional.empty(),
+                        memory.time("backoff").map(d -> NOW + d.toNanos()),
+                        memory.has("acquiredOnRequest") ? Optional.of("v-failover") : Optional.empty(),
                         memory.number("received")
                                 .map(lsn -> new RaceMemory.Received(
                                         new Lsn(lsn), ago("receivedFor").orElse(NOW))),
@@ -589,14 +593,14 @@ final class Scenario {
                 new TaskMemory(failures(), 0));
     }
 
-    private Optional<Long> ago(String word) {
-        return memory.time(word).map(time -> NOW - time.toNanos());
+    private Optional<Long> ago(String token) {
+        return memory.time(token).map(time -> NOW - time.toNanos());
     }
 
     private DcsMemory dcsMemory(long started) {
         return new DcsMemory(
                 memory.has("back") ? NOW : ago("unseen").orElse(started),
-                memory.has("away") && !memory.has("back"),
+                memory.has("dcsUnreachable") && !memory.has("back"),
                 ago("back"),
                 memory.has("known") ? Optional.of(new SystemId(ID)) : Optional.empty(),
                 Optional.empty(),
@@ -625,7 +629,7 @@ final class Scenario {
                 memory.number("decided")
                         .map(lsn -> new PromotionMemory.Check(
                                 Optional.of(new PromotionMemory.WalEnd(new Timeline(1), new Lsn(lsn))),
-                                memory.has("onceMore"))),
+                                memory.has("retried"))),
                 memory.number("next").map(Timeline::new),
                 memory.has("allowed"),
                 false);
@@ -666,7 +670,7 @@ final class Scenario {
                         Optional.of(parts.length > 1 ? Long.parseLong(parts[1]) : 7),
                         Optional.empty(),
                         parts[0].equals("STOP")));
-        Optional<RestartPlan> planned = memory.get("planned")
+        Optional<RestartPlan> planned = memory.get("scheduled")
                 .map(text -> text.split("/", 2))
                 .map(parts -> new RestartPlan(
                         wall(parts[0]).toString(),

@@ -43,17 +43,17 @@ class ScenariosTest {
             rewrite();
         }
         return cases().stream()
-                .map(story -> DynamicTest.dynamicTest(
-                        story.file.getFileName() + ":" + story.line + " " + String.join(" ", story.comment),
-                        () -> assertThat(story.actual()).isEqualTo(story.answer)));
+                .map(scenario -> DynamicTest.dynamicTest(
+                        scenario.file.getFileName() + ":" + scenario.line + " " + String.join(" ", scenario.comment),
+                        () -> assertThat(scenario.actual()).isEqualTo(scenario.answer)));
     }
 
     @Test
     void everyRuleIsCoveredByAScenario() throws IOException {
         TreeSet<String> uncovered = new TreeSet<>();
         RuleBook.RULES.forEach(rule -> uncovered.add(rule.sentence()));
-        for (ScenarioCase story : cases()) {
-            uncovered.remove(story.rule());
+        for (ScenarioCase scenario : cases()) {
+            uncovered.remove(scenario.rule());
         }
         assertThat(uncovered).isEmpty();
     }
@@ -89,7 +89,7 @@ class ScenariosTest {
                             "cluster" + leader,
                             "member n2",
                             "node replica guard=idle",
-                            "memory leaderless=5s resting=20s",
+                            "memory leaderless=5s backoff=20s",
                             "peers asked=1s n2=100/1"))
                     .decide(DECIDER);
             assertThat(decision.memory().race().noRaceUntil().isPresent())
@@ -104,26 +104,26 @@ class ScenariosTest {
      */
     @Test
     void aLeaderThatJustReleasedTheKeyIsRecheckedQuickly() {
-        for (String order : List.of("", " failover=n2/n1")) {
+        for (String failover : List.of("", " failover=n2/n1")) {
             for (String leaderless : List.of("0.1s", "5s")) {
                 Decision decision = Scenario.parse(List.of(
-                                "cluster optime=100" + order,
+                                "cluster optime=100" + failover,
                                 "member n1",
-                                "member n2 primary state=stopping ours",
+                                "member n2 primary state=stopping pgregent",
                                 "node replica guard=idle lsn=110",
                                 "memory lastLeader=n2 leaderless=" + leaderless,
                                 "peers asked=0.05s n2=unreachable"))
                         .decide(DECIDER);
                 assertThat(decision.because()).contains("n2 was primary or last leader");
                 assertThat(decision.revisitIn())
-                        .as(leaderless + order)
+                        .as(leaderless + failover)
                         .isEqualTo(Duration.ofMillis(leaderless.equals("5s") ? 1000 : 200));
             }
         }
     }
 
     static List<ScenarioCase> cases() throws IOException {
-        List<ScenarioCase> stories = new ArrayList<>();
+        List<ScenarioCase> scenarios = new ArrayList<>();
         for (Path file : files()) {
             List<String> comment = new ArrayList<>();
             List<String> situation = new ArrayList<>();
@@ -133,7 +133,7 @@ class ScenariosTest {
                 if (line.startsWith("#")) {
                     comment.add(line.substring(1).trim());
                 } else if (line.startsWith("→")) {
-                    stories.add(new ScenarioCase(file, number, List.copyOf(comment), List.copyOf(situation), line));
+                    scenarios.add(new ScenarioCase(file, number, List.copyOf(comment), List.copyOf(situation), line));
                     comment.clear();
                     situation.clear();
                 } else if (!line.isBlank()) {
@@ -141,8 +141,8 @@ class ScenariosTest {
                 }
             }
         }
-        assertThat(stories).isNotEmpty();
-        return stories;
+        assertThat(scenarios).isNotEmpty();
+        return scenarios;
     }
 
     private static List<Path> files() throws IOException {
@@ -154,11 +154,11 @@ class ScenariosTest {
     private static void rewrite() throws IOException {
         for (Path file : files()) {
             StringBuilder text = new StringBuilder();
-            for (ScenarioCase story : cases()) {
-                if (story.file.equals(file)) {
-                    story.comment.forEach(c -> text.append("# ").append(c).append('\n'));
-                    story.situation.forEach(l -> text.append(l).append('\n'));
-                    text.append(story.actual()).append("\n\n");
+            for (ScenarioCase scenario : cases()) {
+                if (scenario.file.equals(file)) {
+                    scenario.comment.forEach(c -> text.append("# ").append(c).append('\n'));
+                    scenario.situation.forEach(l -> text.append(l).append('\n'));
+                    text.append(scenario.actual()).append("\n\n");
                 }
             }
             Files.writeString(file, text.toString().stripTrailing() + "\n");

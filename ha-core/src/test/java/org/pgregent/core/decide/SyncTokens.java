@@ -97,7 +97,7 @@ final class SyncTokens {
                 memory.number("goal").map(lsn -> new PromotionMemory.WalEnd(new Timeline(1), new Lsn(lsn))));
     }
 
-    private static Optional<Long> ago(Tokens memory, String word) {
-        return memory.time(word).map(time -> Scenario.NOW - time.toNanos());
+    private static Optional<Long> ago(Tokens memory, String token) {
+        return memory.time(token).map(time -> Scenario.NOW - time.toNanos());
     }
 }

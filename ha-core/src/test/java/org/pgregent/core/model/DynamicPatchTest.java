@@ -63,7 +63,9 @@ class DynamicPatchTest {
         assertThat(after).containsEntry("ttl", 30).containsEntry("loop_wait", 5);
         assertThat(after.get("postgresql"))
                 .isEqualTo(Map.of("use_slots", true, "parameters", Map.of("work_mem", "4MB", "max_connections", 200)));
-        assertThat(after.get("standby_cluster")).as("null makes nothing").isEqualTo(Map.of("host", "h"));
+        assertThat(after.get("standby_cluster"))
+                .as("a null value creates no key")
+                .isEqualTo(Map.of("host", "h"));
     }
 
     @Test

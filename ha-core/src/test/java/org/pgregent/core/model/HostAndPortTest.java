@@ -27,7 +27,7 @@ class HostAndPortTest {
                                 Optional.empty(),
                                 "1")
                         .asUpstream())
-                .as("replicas follow it")
+                .as("the upstream address that standbys use")
                 .contains(new Upstream(new NodeName("a"), host, 6432, "app"));
     }
 

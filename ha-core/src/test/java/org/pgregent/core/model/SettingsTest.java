@@ -140,7 +140,7 @@ class SettingsTest {
         assertThat(from(Map.of("slots", Map.of("a", 0), "permanent_slots", Map.of("b", 0)))
                         .permanentSlots()
                         .physical())
-                .as("the older name wins")
+                .as("permanent_slots takes precedence over slots")
                 .containsExactly("b");
     }
 

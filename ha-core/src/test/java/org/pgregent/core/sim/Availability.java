@@ -23,12 +23,12 @@ final class Availability {
         if (node.upNanos() < VIEW_AGE) {
             return;
         }
-        // The agent may stop a server that recently failed to answer its queries, because it cannot distinguish that
-        // from a hang. The same holds if the data directory was unreadable, because a real server cannot open new
+        // The agent may stop a server that recently failed to answer its queries, because such a server may be hung.
+        // The same holds if the data directory was unreadable, because a real server cannot open new
         // sessions then.
         boolean serves = pg.acceptsWrites()
                 && pg.state == PgServer.State.RUNNING
-                && now - Math.max(pg.silentUntil, pg.unreadableUntil) > VIEW_AGE
+                && now - Math.max(pg.unresponsiveUntil, pg.unreadableUntil) > VIEW_AGE
                 && now - pg.openedAt > VIEW_AGE;
         if (action instanceof Action.StopPostgres && serves) {
             cluster.violated(

@@ -14,15 +14,15 @@ final class CallFaults {
 
     private final SimCluster cluster;
     private final Faults faults;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
 
-    CallFaults(SimCluster cluster, Faults faults, SplittableRandom chance) {
+    CallFaults(SimCluster cluster, Faults faults, SplittableRandom random) {
         this.cluster = cluster;
         this.faults = faults;
-        this.chance = chance;
+        this.random = random;
     }
 
-    private boolean does(Fault fault) {
+    private boolean isEnabled(Fault fault) {
         return cluster.setup().faults().contains(fault);
     }
 
@@ -33,7 +33,7 @@ final class CallFaults {
         if (!faults.isOn() || !process.isAlive()) {
             return;
         }
-        boolean matters = call.equals("promote")
+        boolean critical = call.equals("promote")
                 || call.equals("start primary")
                 || call.endsWith("/leader")
                 || call.startsWith("guard: arm")
@@ -42,32 +42,32 @@ final class CallFaults {
                 || call.equals("revoke");
         if (call.equals("put /service/sim/initialize")
                 && faults.mistakes().wipedSince(10 * SECOND)
-                && node.guard().isSound()
-                && chance.nextInt(4) == 0) {
+                && node.guard().canFence()
+                && random.nextInt(4) == 0) {
             // The agent is recreating the /initialize key after the DCS lost its data, and has not reacquired the
             // leader key yet. Crash it now: only the guard process then knows when this primary must stop accepting
             // writes.
             cluster.trace().add(node.name(), "at: " + call);
             faults.crash(node);
         }
-        if (call.equals("initdb") && does(Fault.AGENT_CRASH) && chance.nextInt(8) == 0) {
+        if (call.equals("initdb") && isEnabled(Fault.AGENT_CRASH) && random.nextInt(8) == 0) {
             // Keep the agent down for so long that the other nodes consider its claim of the /initialize key abandoned.
             Faults.restartAfter(node, 3 * cluster.setup().ttl().toNanos());
         }
         if (call.equals("put /service/sim/leader")
                 && cluster.dcs().holder().isEmpty()
-                && does(Fault.FREEZE_BETWEEN_CALLS)
-                && chance.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) {
+                && isEnabled(Fault.FREEZE_BETWEEN_CALLS)
+                && random.nextInt(cluster.setup().isSynchronous() ? 3 : 8) == 0) {
             freezeElectionWinner(node);
-        } else if (does(Fault.FREEZE_BETWEEN_CALLS) && chance.nextInt(matters ? 150 : 4000) == 0) {
+        } else if (isEnabled(Fault.FREEZE_BETWEEN_CALLS) && random.nextInt(critical ? 150 : 4000) == 0) {
             faults.freeze(node, cluster.scheduler().now() + faults.duration(), " at: " + call);
         }
-        if (does(Fault.MACHINE_STALL) && chance.nextInt(matters ? 100 : 4000) == 0) {
+        if (isEnabled(Fault.MACHINE_STALL) && random.nextInt(critical ? 100 : 4000) == 0) {
             faults.stall(node);
         }
-        if (does(Fault.CRASH_BETWEEN_CALLS)
-                && chance.nextInt(matters ? 300 : 8000) == 0
-                && node.guard().isSound()) {
+        if (isEnabled(Fault.CRASH_BETWEEN_CALLS)
+                && random.nextInt(critical ? 300 : 8000) == 0
+                && node.guard().canFence()) {
             cluster.trace().add(node.name(), "at: " + call);
             faults.crash(node);
         }
@@ -79,9 +79,9 @@ final class CallFaults {
      * an outdated decision and finds the leader key free.
      */
     private void freezeElectionWinner(SimNode node) {
-        long seconds = 4 + chance.nextLong(8);
-        faults.freeze(node, cluster.scheduler().now() + seconds * SECOND, " with the race won");
-        if (does(Fault.LEADER_KEY_DELETED) && chance.nextBoolean()) {
+        long seconds = 4 + random.nextLong(8);
+        faults.freeze(node, cluster.scheduler().now() + seconds * SECOND, " after winning the leader election");
+        if (isEnabled(Fault.LEADER_KEY_DELETED) && random.nextBoolean()) {
             // Delete the leader key just before the frozen node resumes, so that this node acquires the key while
             // another node is still primary.
             cluster.scheduler().after(seconds * SECOND - SECOND / 1000, () -> {
@@ -104,10 +104,10 @@ final class CallFaults {
     void promotionBegins(SimNode node, long nanos) {
         long ttl = cluster.setup().ttl().toNanos();
         boolean outlivesTheLease = nanos > ttl;
-        if (cluster.syncGuarantee().isActive() && does(Fault.NODE_CRASH) && chance.nextInt(3) == 0) {
+        if (cluster.syncGuarantee().isActive() && isEnabled(Fault.NODE_CRASH) && random.nextInt(3) == 0) {
             crashSoonAfterPromotion(node);
         }
-        if (faults.isOn() && outlivesTheLease && does(Fault.PAUSE) && chance.nextBoolean()) {
+        if (faults.isOn() && outlivesTheLease && isEnabled(Fault.PAUSE) && random.nextBoolean()) {
             faults.pause();
             cluster.scheduler().after(ttl, () -> {
                 if (faults.isOn() && node.postgres().promoting) {
@@ -115,8 +115,8 @@ final class CallFaults {
                 }
             });
         }
-        if (faults.isOn() && does(Fault.AGENT_CRASH) && chance.nextInt(outlivesTheLease ? 2 : 6) == 0) {
-            cluster.scheduler().after(chance.nextLong(SECOND), () -> {
+        if (faults.isOn() && isEnabled(Fault.AGENT_CRASH) && random.nextInt(outlivesTheLease ? 2 : 6) == 0) {
+            cluster.scheduler().after(random.nextLong(SECOND), () -> {
                 if (faults.isOn() && node.postgres().promoting && node.process().isPresent()) {
                     faults.crashBriefly(node, outlivesTheLease ? 3 * ttl : 0);
                 }
@@ -129,10 +129,10 @@ final class CallFaults {
      * most WAL, briefly or for a long time.
      */
     void maybeCrashBestStandbyToo(SimNode victim) {
-        if (!cluster.syncGuarantee().isActive() || !victim.postgres().acceptsWrites() || chance.nextBoolean()) {
+        if (!cluster.syncGuarantee().isActive() || !victim.postgres().acceptsWrites() || random.nextBoolean()) {
             return;
         }
-        long down = chance.nextBoolean() ? 0 : 3 * cluster.setup().ttl().toNanos() + 20 * SECOND;
+        long down = random.nextBoolean() ? 0 : 3 * cluster.setup().ttl().toNanos() + 20 * SECOND;
         cluster.nodes().stream()
                 .filter(node -> node.postgres().streaming)
                 .max(Comparator.comparing(node -> node.postgres().wal.lsn()))
@@ -144,9 +144,9 @@ final class CallFaults {
      * may thus include a former primary, which may have WAL that was never acknowledged.
      */
     private void crashSoonAfterPromotion(SimNode node) {
-        cluster.scheduler().after(chance.nextLong(6 * SECOND), () -> {
+        cluster.scheduler().after(random.nextLong(6 * SECOND), () -> {
             if (faults.isOn()) {
-                long back = chance.nextLong(cluster.setup().ttl().toNanos() / 2);
+                long back = random.nextLong(cluster.setup().ttl().toNanos() / 2);
                 cluster.nodes().stream().filter(other -> other != node).forEach(other -> cluster.scheduler()
                         .after(back, other::startAgent));
                 faults.crashMachine(node, cluster.scheduler().now() + 2 * faults.duration());
@@ -159,14 +159,14 @@ final class CallFaults {
      * write arrives.
      */
     long syncWriteDelay(SimNode leader) {
-        if (!faults.isOn() || !does(Fault.LATE_WRITES) || chance.nextInt(4) != 0) {
+        if (!faults.isOn() || !isEnabled(Fault.DELAYED_WRITES) || random.nextInt(4) != 0) {
             return 0;
         }
-        long late = chance.nextLong(cluster.setup().ttl().toNanos());
-        long arrival = cluster.scheduler().now() + late;
-        cluster.liveness().troubledUntil(arrival);
+        long delay = random.nextLong(cluster.setup().ttl().toNanos());
+        long arrival = cluster.scheduler().now() + delay;
+        cluster.liveness().suspendUntil(arrival);
         faults.cutNodes(leader, arrival + SECOND);
-        return late;
+        return delay;
     }
 
     /**
@@ -179,12 +179,12 @@ final class CallFaults {
         if (faults.isOn()
                 && process.isAlive()
                 && stopAt.isPresent()
-                && does(Fault.FREEZE_BETWEEN_CALLS)
-                && chance.nextInt(4) == 0) {
+                && isEnabled(Fault.FREEZE_BETWEEN_CALLS)
+                && random.nextInt(4) == 0) {
             faults.freeze(
                     node,
-                    node.clock().trueTime(stopAt.get()) + chance.nextLong(500_000_000L),
-                    " between a decision and its effect");
+                    node.clock().trueTime(stopAt.get()) + random.nextLong(500_000_000L),
+                    " just before it makes PostgreSQL writable");
         }
     }
 }

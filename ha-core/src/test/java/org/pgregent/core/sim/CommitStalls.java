@@ -44,8 +44,8 @@ final class CommitStalls {
             since = now;
         } else if (now - since > ALLOWED_NANOS) {
             cluster.violated(
-                    Invariant.SILENT_IS_REPLACED,
-                    "commits on %s wait for '%s' although %s have them; the leader says: %s"
+                    Invariant.UNRESPONSIVE_STANDBY_REPLACED,
+                    "commits on %s wait for '%s' although %s have their WAL; the leader reports: %s"
                             .formatted(primary.name(), pg.sync.inFile, ready, primary.lastReason()));
         }
     }
@@ -64,7 +64,7 @@ final class CommitStalls {
      */
     private boolean isEligible(PgServer primary, SimNode node) {
         long ttlAgo = cluster.scheduler().now() - cluster.setup().ttl().toNanos();
-        return primary.sync.foreignEndedAt.getOrDefault(node.name(), Long.MIN_VALUE) < ttlAgo
+        return primary.sync.foreignTerminatedAt.getOrDefault(node.name(), Long.MIN_VALUE) < ttlAgo
                 && !cluster.failsafe().isOutside(node)
                 && node.tags().replicateFrom().isEmpty()
                 && cluster.dcs()
@@ -79,12 +79,12 @@ final class CommitStalls {
      */
     private boolean canAct(SimNode primary) {
         return primary.isPrompt()
-                && cluster.liveness().isCalm()
+                && cluster.liveness().isDcsHealthy()
                 && cluster.network()
                         .openBothWays(primary.index(), cluster.network().dcs())
                 && cluster.dcs().holder().map(SimDcsServer.Holder::node).stream()
                         .anyMatch(primary.name()::equals)
-                && !primary.postgres().isSilent()
+                && !primary.postgres().isUnresponsive()
                 && !primary.postgres().isUnreadable()
                 && !primary.postgres().diskFull()
                 && !primary.reports("restart")

@@ -73,7 +73,7 @@ final class DataLossCheck {
         }
         Point acknowledged = last.get();
         long lost = acknowledged.lsn() - acknowledged.commonWith(wal);
-        String what = "%s is primary at %s, and %d bytes up to the write acknowledged at %s are gone"
+        String message = "%s is primary at %s, and %d bytes up to the write acknowledged at %s are lost"
                 .formatted(node.name(), wal, lost, acknowledged);
         // A switchover or clean restart must lose no write. Skip this check in hand-written scenarios (isQuiet), which
         // may crash machines. Also skip it if the new primary is tagged nostream: such a node lags because it reads WAL
@@ -82,15 +82,15 @@ final class DataLossCheck {
                 && cluster.setup().hasOnlyHarmlessFaults()
                 && !cluster.setup().isQuiet()
                 && !node.tags().noStream()) {
-            cluster.violated(Invariant.CLEAN_HANDOVER, what);
+            cluster.violated(Invariant.CLEAN_HANDOVER, message);
         }
         published.ifPresent(optime -> {
             long unpublished = Math.max(0, acknowledged.lsn() - optime);
             if (lost > maximumLag() + unpublished) {
                 cluster.violated(
                         Invariant.LOSS_IS_BOUNDED,
-                        what + "; maximum_lag_on_failover is " + maximumLag() + ", and " + unpublished
-                                + " were written after the position in status");
+                        message + "; maximum_lag_on_failover is " + maximumLag() + ", and " + unpublished
+                                + " bytes were written after the LSN in the /status key");
             }
         });
     }

@@ -38,15 +38,15 @@ final class FailoverRequests {
      * @param lastAcknowledged the last write acknowledged before the key was released
      * @param requested true if an operator requested the handover, false if the agent was shutting down
      */
-    private record HandOver(SimNode from, long at, Optional<Point> lastAcknowledged, boolean requested) {}
+    private record ReleaseAtPosition(SimNode from, long at, Optional<Point> lastAcknowledged, boolean requested) {}
 
     private final SimCluster cluster;
     private final TreeMap<String, Long> named = new TreeMap<>();
-    private final TreeMap<String, Long> unwanted = new TreeMap<>();
+    private final TreeMap<String, Long> leadersToReplace = new TreeMap<>();
     private final TreeMap<String, Long> forced = new TreeMap<>();
     private long changedAt = -1000 * SECOND;
-    private Optional<HandOver> pending = Optional.empty();
-    private int handOvers;
+    private Optional<ReleaseAtPosition> pending = Optional.empty();
+    private int handovers;
     private int completed;
 
     FailoverRequests(SimCluster cluster) {
@@ -54,8 +54,8 @@ final class FailoverRequests {
     }
 
     /** Returns the number of requested switchovers and failovers in which the leader released its key. */
-    int handOvers() {
-        return handOvers;
+    int handovers() {
+        return handovers;
     }
 
     int completed() {
@@ -66,13 +66,15 @@ final class FailoverRequests {
         return cluster.dcs().text(KEY).flatMap(text -> {
             try {
                 ObjectNode json = (ObjectNode) JSON.readTree(text);
-                Request order = new Request(
+                Request request = new Request(
                         Optional.ofNullable(json.get("leader")).map(n -> n.asText()),
                         Optional.ofNullable(json.get("member")).map(n -> n.asText()),
                         json.has("scheduled_at"));
-                return order.leader.isEmpty() && order.candidate.isEmpty() ? Optional.empty() : Optional.of(order);
+                return request.leader.isEmpty() && request.candidate.isEmpty()
+                        ? Optional.empty()
+                        : Optional.of(request);
             } catch (JsonProcessingException broken) {
-                throw new IllegalStateException("the failover key is not JSON: " + text, broken);
+                throw new IllegalStateException("the /failover key is not JSON: " + text, broken);
             }
         });
     }
@@ -82,7 +84,7 @@ final class FailoverRequests {
      * names {@code node} as the candidate or {@code other} as the leader to replace.
      */
     boolean mayPassOver(SimNode node, SimNode other) {
-        return named(node) || lately(unwanted, other);
+        return named(node) || lately(leadersToReplace, other);
     }
 
     /**
@@ -93,11 +95,12 @@ final class FailoverRequests {
         return lately(named, node);
     }
 
-    private boolean lately(Map<String, Long> told, SimNode node) {
+    private boolean lately(Map<String, Long> namedAt, SimNode node) {
         recordNamedNodes();
-        long since = told.getOrDefault(node.name(), -1000 * SECOND);
-        long slept = node.process().map(p -> p.frozenNanosSince(since)).orElse(0L);
-        return cluster.scheduler().now() - since - slept < cluster.setup().ttl().toNanos();
+        long since = namedAt.getOrDefault(node.name(), -1000 * SECOND);
+        long frozenNanos = node.process().map(p -> p.frozenNanosSince(since)).orElse(0L);
+        return cluster.scheduler().now() - since - frozenNanos
+                < cluster.setup().ttl().toNanos();
     }
 
     /**
@@ -105,17 +108,17 @@ final class FailoverRequests {
      * {@link #named}, {@link #mayPassOver} and {@link #failedOverTo} use these times.
      */
     private void recordNamedNodes() {
-        currentRequest().filter(order -> !order.scheduled()).ifPresent(order -> {
+        currentRequest().filter(request -> !request.scheduled()).ifPresent(request -> {
             long now = cluster.scheduler().now();
-            order.candidate().ifPresent(name -> named.put(name, now));
-            order.leader().ifPresent(name -> unwanted.put(name, now));
-            order.candidate().filter(name -> order.leader().isEmpty()).ifPresent(name -> forced.put(name, now));
+            request.candidate().ifPresent(name -> named.put(name, now));
+            request.leader().ifPresent(name -> leadersToReplace.put(name, now));
+            request.candidate().filter(name -> request.leader().isEmpty()).ifPresent(name -> forced.put(name, now));
         });
     }
 
     // --- Operator requests ---
 
-    void submitRandom(SplittableRandom chance) {
+    void submitRandom(SplittableRandom random) {
         recordNamedNodes();
         if (!cluster.ledger().hadLeader()
                 || cluster.dcs().isOut()
@@ -124,18 +127,18 @@ final class FailoverRequests {
         }
         Optional<String> leader = cluster.dcs().holder().map(SimDcsServer.Holder::node);
         if (leader.isEmpty()) {
-            withoutLeader(chance);
+            withoutLeader(random);
             return;
         }
-        String candidate = other(leader.get(), chance);
-        switch (chance.nextInt(10)) {
+        String candidate = other(leader.get(), random);
+        switch (random.nextInt(10)) {
             case 0 -> write(Optional.empty(), Optional.empty(), Optional.empty());
             case 1 -> write(Optional.of(candidate), Optional.of(leader.get()), Optional.empty());
             case 2 -> write(leader, Optional.of("n9"), Optional.empty());
             case 3, 4 -> write(Optional.empty(), Optional.of(candidate), Optional.empty());
             case 5, 6 -> write(leader, Optional.empty(), Optional.empty());
             case 7 -> {
-                long in = chance.nextLong(60 * SECOND);
+                long in = random.nextLong(60 * SECOND);
                 String at =
                         cluster.node(leader.get()).clock().wall().plusNanos(in).toString();
                 write(leader, Optional.of(candidate), Optional.of(at));
@@ -148,7 +151,7 @@ final class FailoverRequests {
      * Requests a failover to a random node while there is no leader. In maintenance mode the request is skipped if a
      * primary may still be running, because the guard process would not stop that primary.
      */
-    private void withoutLeader(SplittableRandom chance) {
+    private void withoutLeader(SplittableRandom random) {
         boolean mayRun = cluster.nodes().stream().anyMatch(n -> n.postgres().isPrimaryOrBecoming());
         if (cluster.setup().hasOnlyHarmlessFaults() || cluster.operator().isPaused() && mayRun) {
             return;
@@ -156,7 +159,7 @@ final class FailoverRequests {
         List<SimNode> nodes = cluster.nodes();
         write(
                 Optional.empty(),
-                Optional.of(nodes.get(chance.nextInt(nodes.size())).name()),
+                Optional.of(nodes.get(random.nextInt(nodes.size())).name()),
                 Optional.empty());
     }
 
@@ -180,12 +183,12 @@ final class FailoverRequests {
         write(Optional.empty(), Optional.of(candidate.name()), Optional.empty());
     }
 
-    private String other(String leader, SplittableRandom chance) {
+    private String other(String leader, SplittableRandom random) {
         List<String> others = cluster.nodes().stream()
                 .map(SimNode::name)
                 .filter(name -> !name.equals(leader))
                 .toList();
-        return others.get(chance.nextInt(others.size()));
+        return others.get(random.nextInt(others.size()));
     }
 
     private void write(Optional<String> leader, Optional<String> candidate, Optional<String> at) {
@@ -193,7 +196,12 @@ final class FailoverRequests {
         leader.ifPresent(name -> json.put("leader", name));
         candidate.ifPresent(name -> json.put("member", name));
         at.ifPresent(time -> json.put("scheduled_at", time));
-        cluster.trace().add("person", json.isEmpty() ? "cancels what was ordered" : "orders " + json);
+        cluster.trace()
+                .add(
+                        "operator",
+                        json.isEmpty()
+                                ? "cancels the switchover or failover"
+                                : "requests a switchover or failover: " + json);
         changed();
         cluster.liveness().disturbed();
         cluster.dcs().operatorWrites(KEY, json.toString());
@@ -212,33 +220,34 @@ final class FailoverRequests {
      * Checks that a successor has all WAL of a leader that released its key for a switchover or a clean agent shutdown.
      */
     void released(SimNode old) {
-        boolean ends = old.shutsDownWithSuccessor();
+        boolean shuttingDown = old.shutsDownWithSuccessor();
         boolean wrote = WRITERS.contains(old.postgres().control);
         // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a
         // successor, because the /sync key protects the acknowledged commits. Skip the check in that case.
         boolean timedOut = cluster.syncGuarantee().isActive() && cluster.setup().stopTimeout() > 0 && !old.handsOver();
-        if (!old.handsOver() && !(ends && wrote) || timedOut) {
+        if (!old.handsOver() && !(shuttingDown && wrote) || timedOut) {
             return;
         }
-        handOvers += ends ? 0 : 1;
+        handovers += shuttingDown ? 0 : 1;
         Point end = old.postgres().wal;
         boolean down =
                 old.postgres().control.equals("shut down") && !old.postgres().acceptsWrites();
         // If the leader's agent is shutting down, it suffices that any member has all its WAL, so ignore the candidate
         // in the /failover key.
-        Optional<Request> order = ends ? Optional.empty() : currentRequest();
-        Optional<String> candidate = settled() ? order.flatMap(Request::candidate) : Optional.empty();
+        Optional<Request> request = shuttingDown ? Optional.empty() : currentRequest();
+        Optional<String> candidate = settled() ? request.flatMap(Request::candidate) : Optional.empty();
         boolean received = cluster.nodes().stream()
                 .filter(n -> n != old && candidate.map(n.name()::equals).orElse(true))
                 .anyMatch(n -> n.postgres().wal != null && end.isPrefixOf(n.postgres().wal));
         if (!down || !received) {
             cluster.violated(
-                    Invariant.HANDS_OVER_ALL,
-                    old.name() + " released the leader key " + (ends ? "at its end" : "for " + order) + " at " + end
-                            + ", '" + old.postgres().control + "', and no successor has it");
+                    Invariant.LOSSLESS_SWITCHOVER,
+                    old.name() + " released the leader key " + (shuttingDown ? "on shutdown" : "for " + request)
+                            + " at " + end + " in state '" + old.postgres().control
+                            + "', before a successor had all its WAL");
         }
-        pending = Optional.of(
-                new HandOver(old, cluster.scheduler().now(), cluster.ledger().lastAcknowledged(), !ends));
+        pending = Optional.of(new ReleaseAtPosition(
+                old, cluster.scheduler().now(), cluster.ledger().lastAcknowledged(), !shuttingDown));
     }
 
     /**
@@ -261,16 +270,16 @@ final class FailoverRequests {
     void taken(SimNode node) {
         Optional<String> candidate =
                 currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
-        boolean inTime = pending.filter(HandOver::requested)
+        boolean inTime = pending.filter(ReleaseAtPosition::requested)
                 .map(p -> age(p) < cluster.setup().ttl().toNanos() - SETTLED)
                 .orElse(false);
         boolean quiet =
                 cluster.faults().lastNetworkChange() < cluster.scheduler().now() - SETTLED;
         // Do not check an agent that was frozen until recently, because it may act on a decision that it made before
         // the freeze.
-        boolean awake = node.upNanos() > SETTLED;
+        boolean notRecentlyFrozen = node.upNanos() > SETTLED;
         if (!inTime
-                || !awake
+                || !notRecentlyFrozen
                 || !settled()
                 || !quiet
                 || candidate.isEmpty()
@@ -279,24 +288,25 @@ final class FailoverRequests {
         }
         for (SimNode other : cluster.nodes()) {
             PgServer pg = other.postgres();
-            boolean there = other.name().equals(candidate.get())
+            boolean available = other.name().equals(candidate.get())
                     && !other.isForbidden()
                     && !pg.isUnreadable()
-                    && cluster.scheduler().now() - Math.max(pg.silentUntil, pg.rejectsUntil) > SETTLED
+                    && cluster.scheduler().now() - Math.max(pg.unresponsiveUntil, pg.rejectsUntil) > SETTLED
                     && other.upNanos() > SETTLED
                     && pg.isReplica()
                     && cluster.scheduler().now() - pg.startedAt > SETTLED
                     && cluster.replication().reaches(node, other);
-            if (there && !pending.get().from().equals(node)) {
+            if (available && !pending.get().from().equals(node)) {
                 cluster.violated(
-                        Invariant.NAMED_LEADS,
-                        node.name() + " took the leader key, though " + other.name() + " was named and is there");
+                        Invariant.REQUESTED_CANDIDATE_LEADS,
+                        node.name() + " acquired the leader key although the requested candidate " + other.name()
+                                + " is available");
             }
         }
     }
 
-    private long age(HandOver handOver) {
-        return cluster.scheduler().now() - handOver.at();
+    private long age(ReleaseAtPosition handover) {
+        return cluster.scheduler().now() - handover.at();
     }
 
     /**
@@ -307,24 +317,24 @@ final class FailoverRequests {
         if (pending.isEmpty()) {
             return;
         }
-        HandOver handOver = pending.get();
+        ReleaseAtPosition handover = pending.get();
         pending = Optional.empty();
-        if (node != handOver.from() && handOver.requested()) {
+        if (node != handover.from() && handover.requested()) {
             completed++;
         }
-        boolean lost = handOver.lastAcknowledged()
+        boolean lost = handover.lastAcknowledged()
                 .map(last -> !last.isPrefixOf(node.postgres().wal))
                 .orElse(false);
         if (lost
-                && handOver.requested()
+                && handover.requested()
                 && !failedOverTo(node)
-                && age(handOver) < cluster.setup().ttl().toNanos()) {
+                && age(handover) < cluster.setup().ttl().toNanos()) {
             cluster.violated(
-                    Invariant.HANDS_OVER_ALL,
+                    Invariant.LOSSLESS_SWITCHOVER,
                     node.name() + " is primary at " + node.postgres().wal + " after "
-                            + handOver.from().name()
-                            + " handed over, and the write acknowledged at "
-                            + handOver.lastAcknowledged().get() + " is gone");
+                            + handover.from().name()
+                            + " released the leader key, and the write acknowledged at "
+                            + handover.lastAcknowledged().get() + " is lost");
         }
     }
 
@@ -354,9 +364,9 @@ final class FailoverRequests {
                 && cluster.setup().hasOnlyHarmlessFaults()
                 && !cluster.operator().isPaused()) {
             cluster.violated(
-                    Invariant.HAND_OVER_ENDS,
-                    "nobody is primary " + age(pending.get()) / SECOND + " s after "
-                            + pending.get().from().name() + " handed over");
+                    Invariant.SWITCHOVER_COMPLETES,
+                    "there is no primary " + age(pending.get()) / SECOND + " s after "
+                            + pending.get().from().name() + " released the leader key for a successor");
         }
     }
 }

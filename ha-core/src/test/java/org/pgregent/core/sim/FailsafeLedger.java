@@ -31,7 +31,7 @@ final class FailsafeLedger {
      * up to that moment. Until the next leader change, a primary in failsafe mode may keep running even if these nodes
      * do not answer its {@code POST /failsafe}.
      */
-    private final Map<SimNode, Integer> outsideALostKey = new HashMap<>();
+    private final Map<SimNode, Integer> unlistedAtDcsWipe = new HashMap<>();
 
     FailsafeLedger(SimCluster cluster) {
         this.cluster = cluster;
@@ -43,9 +43,9 @@ final class FailsafeLedger {
      */
     void scheduleModeToggles() {
         if (cluster.setup().failsafeMode() && cluster.setup().seed() % 3 == 0) {
-            cluster.scheduler().after(cluster.chance().nextLong(60 * SECOND), () -> {
+            cluster.scheduler().after(cluster.random().nextLong(60 * SECOND), () -> {
                 if (cluster.faults().isOn()) {
-                    cluster.operator().failsafeMode(cluster.chance().nextInt(3) != 0);
+                    cluster.operator().failsafeMode(cluster.random().nextInt(3) != 0);
                 }
                 scheduleModeToggles();
             });
@@ -58,7 +58,10 @@ final class FailsafeLedger {
             // failover may take.
             cluster.liveness().disturbed();
         }
-        cluster.trace().add(member.name(), "accepts " + primary.name() + " for " + time.toSeconds() + " s");
+        cluster.trace()
+                .add(
+                        member.name(),
+                        "failsafe: accepts " + primary.name() + " as primary for " + time.toSeconds() + " s");
         boundUntil.merge(
                 new Pair(member.name(), primary.name()), cluster.scheduler().now() + time.toNanos(), Math::max);
     }
@@ -67,9 +70,9 @@ final class FailsafeLedger {
      * Called when a member has queried another node. If that node answers that it is not a primary, the member's
      * failsafe promise to it (not to be promoted) ends early.
      */
-    void answered(SimNode asker, PeerAnswers.PeerAnswer answer) {
+    void answered(SimNode member, PeerAnswers.PeerAnswer answer) {
         if (answer.down() || answer.reachable() && !answer.writable()) {
-            boundUntil.remove(new Pair(asker.name(), answer.name().value()));
+            boundUntil.remove(new Pair(member.name(), answer.name().value()));
         }
     }
 
@@ -96,7 +99,7 @@ final class FailsafeLedger {
                         .allMatch(n -> n == primary
                                 || isBound(n, primary)
                                 || isOutside(n)
-                                || outsideALostKey.getOrDefault(n, -1)
+                                || unlistedAtDcsWipe.getOrDefault(n, -1)
                                         == cluster.ledger().leaderCount());
     }
 
@@ -105,8 +108,9 @@ final class FailsafeLedger {
                 .filter(primary -> isBound(node, primary))
                 .findFirst()
                 .ifPresent(primary -> cluster.violated(
-                        Invariant.ACCEPTANCE_BINDS,
-                        node.name() + " became primary while its acceptance of " + primary.name() + " counts"));
+                        Invariant.FAILSAFE_BLOCKS_PROMOTION,
+                        node.name() + " became primary while its failsafe acceptance of " + primary.name()
+                                + " was still valid"));
     }
 
     /**
@@ -117,6 +121,6 @@ final class FailsafeLedger {
     void beforeDcsWipe() {
         cluster.nodes().stream()
                 .filter(this::isOutside)
-                .forEach(node -> outsideALostKey.put(node, cluster.ledger().leaderCount()));
+                .forEach(node -> unlistedAtDcsWipe.put(node, cluster.ledger().leaderCount()));
     }
 }

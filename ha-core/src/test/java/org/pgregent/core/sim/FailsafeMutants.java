@@ -18,19 +18,19 @@ import org.pgregent.core.rules.RuleBook;
 final class FailsafeMutants {
 
     static final Mutant SILENCE = answers(
-            "silence-counts-as-accepted",
-            "a member that does not answer counts as bound",
+            "no-response-counts-as-accepted",
+            "a member that does not respond to POST /failsafe counts as having accepted",
             (accepted, name) -> Optional.of(accepted.getOrDefault(name, Duration.ofDays(1))));
 
     static final Mutant OWN_TTL = answers(
-            "counts-with-its-own-ttl",
-            "the primary takes each member to be bound for the primary's ttl",
+            "failsafe-uses-primary-ttl",
+            "the primary assumes that each acceptance lasts for the primary's own ttl",
             (accepted, name) -> Optional.ofNullable(accepted.get(name)).map(any -> Duration.ofDays(1)));
 
     static final Mutant UNBOUND = Mutant.agent(
-            "accepts-and-races",
-            Invariant.ACCEPTANCE_BINDS,
-            "a member answers Accepted and does not remember it",
+            "failsafe-acceptance-forgotten",
+            Invariant.FAILSAFE_BLOCKS_PROMOTION,
+            "a member accepts POST /failsafe but does not record the acceptance",
             (local, ports) -> new RealAgent(local, ports) {
                 @Override
                 public Optional<Duration> accept(Failsafe.Call call) {
@@ -40,17 +40,17 @@ final class FailsafeMutants {
 
     static final Mutant FORGETS = Mutant.ports(
             "acceptance-not-on-disk",
-            Invariant.ACCEPTANCE_BINDS,
-            "a restarted agent has forgotten what it accepted",
+            Invariant.FAILSAFE_BLOCKS_PROMOTION,
+            "a restarted agent has lost its failsafe acceptances",
             (node, ports) -> {
                 node.cluster().failsafe().savedAcceptances.remove(node.name());
                 return ports;
             });
 
     static final Mutant OUTSIDER = Mutant.agent(
-            "outsider-races",
+            "unlisted-node-joins-election",
             Invariant.ONE_PRIMARY,
-            "a node that is not in the failsafe key races",
+            "a node that is not in the /failsafe key takes part in the leader election",
             (local, ports) -> new RealAgent(MutantAgents.withRules(
                     local,
                     ports,
@@ -76,10 +76,10 @@ final class FailsafeMutants {
                     public void sendToMembers(
                             FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
                         p.failsafe().sendToMembers(members, call, timeout, accepted -> {
-                            Map<String, Duration> told = new TreeMap<>();
+                            Map<String, Duration> reported = new TreeMap<>();
                             members.apiUrls().keySet().forEach(m -> change.apply(accepted, m)
-                                    .ifPresent(time -> told.put(m, time)));
-                            done.accept(told);
+                                    .ifPresent(time -> reported.put(m, time)));
+                            done.accept(reported);
                         });
                     }
 

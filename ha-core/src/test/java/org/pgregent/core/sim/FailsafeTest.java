@@ -64,17 +64,17 @@ class FailsafeTest {
             cluster.faults().slowDcs(340_000_000, in(300));
             run(20);
             String before = cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow();
-            SimNode voter = replicas.stream()
+            SimNode synchronousStandby = replicas.stream()
                     .filter(node -> before.contains(node.name()))
                     .findFirst()
                     .orElseThrow();
 
-            voter.postgres().diskFullUntil = in(300);
+            synchronousStandby.postgres().diskFullUntil = in(300);
             run(120);
 
             assertThat(cluster.primary()).contains(leader);
             assertThat(cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow())
-                    .doesNotContain(voter.name());
+                    .doesNotContain(synchronousStandby.name());
         });
     }
 
@@ -102,7 +102,7 @@ class FailsafeTest {
             for (int i = 0; i < 30; i++) {
                 replicas.get(0).process().orElseThrow().freezeUntil(in(4));
                 run(4.5);
-                leader.guard().end();
+                leader.guard().terminate();
                 run(20 + i * 0.37);
                 assertThat(cluster.primary()).contains(leader);
             }

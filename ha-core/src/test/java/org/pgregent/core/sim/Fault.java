@@ -12,45 +12,45 @@ enum Fault {
      * PostgreSQL serves its clients and standbys but not the agent, because no connection is free or the password is
      * wrong.
      */
-    POSTGRES_SILENT,
+    POSTGRES_UNRESPONSIVE,
     NODE_CRASH,
     AGENT_FREEZE,
     FREEZE_BETWEEN_CALLS,
-    CUT_FROM_STORE,
+    CUT_FROM_DCS,
     CUT_BETWEEN_NODES,
     SLOW_NETWORK,
-    STORE_OUTAGE,
-    STORE_ELECTION,
-    LATE_WRITES,
+    DCS_OUTAGE,
+    DCS_ELECTION,
+    DELAYED_WRITES,
     SLOW_STOP,
     SLOW_PROMOTE,
     /** {@code max_connections} was raised on the primary, and some standbys have not replayed that record yet. */
-    MORE_CONNECTIONS,
+    MAX_CONNECTIONS_RAISED,
     CLOCK_JUMP,
     DISK_FULL,
     GUARD_KILLED,
     PAUSE,
     CLEAN_RESTART,
     /** An operator requests or cancels a switchover or failover. The request may be invalid. */
-    HAND_OVER,
+    FAILOVER_REQUEST,
     /** An operator restarts PostgreSQL on individual nodes or reinitializes them. */
-    OPERATIONS,
+    RESTART_OR_REINIT,
     /** An operator changes {@code ttl}. The leader moves its key to a new lease. */
     TTL_CHANGED,
     /** The DCS loses all keys and leases. */
-    STORE_WIPED,
+    DCS_WIPED,
     /**
      * An operator configures a feature that this version does not support (a permanent logical slot) and removes it
      * later.
      */
-    LATER_MODE,
+    UNSUPPORTED_FEATURE,
     /** An operator replaces a standby's data directory with that of another cluster. */
-    FOREIGN_FOLDER,
+    FOREIGN_DATA_DIR,
     /**
      * The agent cannot read the data directory for a while, for example because its permissions changed. PostgreSQL
      * keeps running.
      */
-    FOLDER_UNREADABLE,
+    DATA_DIR_UNREADABLE,
     /** An operator deletes the leader key, most often after the leader's agent died. */
     LEADER_KEY_DELETED,
     /** {@code pre_promote} or {@code before_stop} fails, is slow, or hangs. */
@@ -76,7 +76,7 @@ enum Fault {
      */
     MACHINE_STALL,
     /** For minutes, the DCS answers every request late, but a renewal takes less than {@code retry_timeout}. */
-    SLOW_STORE,
+    SLOW_DCS,
     /**
      * The agent, PostgreSQL and the guard are frozen for a long time. No software on that machine can react, so the
      * safety guarantees exclude this fault.

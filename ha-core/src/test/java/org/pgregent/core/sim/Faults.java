@@ -12,7 +12,7 @@ final class Faults {
 
     private static final long SECOND = 1_000_000_000L;
     private final SimCluster cluster;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private final List<Fault> kinds;
     private boolean active;
     private boolean suspended;
@@ -21,11 +21,11 @@ final class Faults {
     private final OperatorMistakes mistakes;
     private final CallFaults callFaults;
 
-    Faults(SimCluster cluster, SplittableRandom chance) {
+    Faults(SimCluster cluster, SplittableRandom random) {
         this.cluster = cluster;
-        this.chance = chance;
-        this.mistakes = new OperatorMistakes(cluster, chance);
-        this.callFaults = new CallFaults(cluster, this, chance);
+        this.random = random;
+        this.mistakes = new OperatorMistakes(cluster, random);
+        this.callFaults = new CallFaults(cluster, this, random);
         this.kinds = new ArrayList<>(cluster.setup().faults());
     }
 
@@ -73,11 +73,11 @@ final class Faults {
 
     private void scheduleNext() {
         double gap =
-                -Math.log(1 - chance.nextDouble()) * cluster.setup().meanGap().toNanos();
+                -Math.log(1 - random.nextDouble()) * cluster.setup().meanGap().toNanos();
         cluster.scheduler().after(SECOND / 10 + (long) gap, () -> {
             if (active) {
                 if (!suspended && !kinds.isEmpty()) {
-                    inject(kinds.get(chance.nextInt(kinds.size())));
+                    inject(kinds.get(random.nextInt(kinds.size())));
                     maybeRequestFailover();
                     maybeRequestNodeOperation();
                 }
@@ -91,12 +91,12 @@ final class Faults {
      * too.
      */
     private void maybeRequestNodeOperation() {
-        if (kinds.contains(Fault.OPERATIONS) && chance.nextInt(3) == 0) {
-            cluster.scheduler().after(chance.nextLong(5 * SECOND), () -> {
+        if (kinds.contains(Fault.RESTART_OR_REINIT) && random.nextInt(3) == 0) {
+            cluster.scheduler().after(random.nextLong(5 * SECOND), () -> {
                 if (isOn()) {
                     cluster.nodeRequests()
                             .submitRandom(
-                                    cluster.primary().orElse(cluster.nodes().get(0)), chance);
+                                    cluster.primary().orElse(cluster.nodes().get(0)), random);
                 }
             });
         }
@@ -108,10 +108,10 @@ final class Faults {
      */
     private void maybeRequestFailover() {
         boolean paused = cluster.operator().isPauseSet();
-        if (kinds.contains(Fault.HAND_OVER) && chance.nextInt(3) <= (paused ? 1 : 0)) {
-            cluster.scheduler().after(chance.nextLong(5 * SECOND), () -> {
+        if (kinds.contains(Fault.FAILOVER_REQUEST) && random.nextInt(3) <= (paused ? 1 : 0)) {
+            cluster.scheduler().after(random.nextLong(5 * SECOND), () -> {
                 if (isOn()) {
-                    cluster.failoverRequests().submitRandom(chance);
+                    cluster.failoverRequests().submitRandom(random);
                 }
             });
         }
@@ -120,30 +120,30 @@ final class Faults {
     /** Returns a random fault duration in nanoseconds: often a few seconds, sometimes more than twice the ttl. */
     long duration() {
         long ttl = cluster.setup().ttl().toNanos();
-        return switch (chance.nextInt(4)) {
-            case 0 -> chance.nextLong(2 * SECOND);
-            case 1 -> chance.nextLong(10 * SECOND);
-            default -> chance.nextLong(2 * ttl + ttl / 2);
+        return switch (random.nextInt(4)) {
+            case 0 -> random.nextLong(2 * SECOND);
+            case 1 -> random.nextLong(10 * SECOND);
+            default -> random.nextLong(2 * ttl + ttl / 2);
         };
     }
 
     private void inject(Fault fault) {
-        SimNode node = cluster.nodes().get(chance.nextInt(cluster.nodes().size()));
+        SimNode node = cluster.nodes().get(random.nextInt(cluster.nodes().size()));
         SimNode primary = cluster.primary().orElse(node);
         // In maintenance mode faults of the primary matter most, so choose the primary more often.
-        boolean primaryToo = chance.nextInt(4) < (cluster.operator().isPauseSet() ? 3 : 2);
+        boolean primaryToo = random.nextInt(4) < (cluster.operator().isPauseSet() ? 3 : 2);
         SimNode victim = primaryToo ? primary : node;
         long until = cluster.scheduler().now() + duration();
         cluster.liveness().disturbedUntil(until);
         switch (fault) {
             case AGENT_CRASH -> promoting().ifPresentOrElse(this::crashBriefly, () -> crash(victim));
             case NO_THREADS ->
-                traceAndRun(victim, "the agent can start no thread", () -> victim.noThreadsUntil = until);
+                traceAndRun(victim, "the agent cannot create threads", () -> victim.noThreadsUntil = until);
             case POSTGRES_CRASH -> crashPostgres(victim);
-            case POSTGRES_SILENT -> failQueries(victim, until);
+            case POSTGRES_UNRESPONSIVE -> failQueries(victim, until);
             case SUBTRANSACTIONS -> subtransactions(node);
             case LONG_RECOVERY -> {
-                victim.postgres().recoveryNanos = 60 * SECOND + chance.nextLong(300 * SECOND);
+                victim.postgres().recoveryNanos = 60 * SECOND + random.nextLong(300 * SECOND);
                 crashPostgres(victim);
             }
             case POWER_FAILURE -> powerFailure();
@@ -153,42 +153,43 @@ final class Faults {
                 crashMachine(victim, until);
             }
             case AGENT_FREEZE -> freeze(victim, until, "");
-            case CUT_FROM_STORE -> cut(victim.index(), cluster.network().dcs(), victim.name(), "the store", until);
+            case CUT_FROM_DCS -> cut(victim.index(), cluster.network().dcs(), victim.name(), "the DCS", until);
             case CUT_BETWEEN_NODES -> cutNodes(victim, until);
             case SLOW_NETWORK -> slowNetwork(until);
-            case SLOW_STORE ->
+            case SLOW_DCS ->
                 slowDcs(
-                        cluster.setup().maxDcsRoundTrip().toNanos() * (4 + chance.nextInt(7)) / 10,
-                        cluster.scheduler().now() + (60 + chance.nextInt(240)) * SECOND);
-            case STORE_OUTAGE -> outage(until);
-            case STORE_ELECTION -> election();
-            case LATE_WRITES -> lateWrites(until);
+                        cluster.setup().maxDcsRoundTrip().toNanos() * (4 + random.nextInt(7)) / 10,
+                        cluster.scheduler().now() + (60 + random.nextInt(240)) * SECOND);
+            case DCS_OUTAGE -> outage(until);
+            case DCS_ELECTION -> election();
+            case DELAYED_WRITES -> lateWrites(until);
             case SLOW_STOP ->
-                traceAndRun(victim, "stops of PostgreSQL are slow", () -> victim.postgres().slowUntil = until);
+                traceAndRun(victim, "PostgreSQL shutdowns are slow", () -> victim.postgres().slowUntil = until);
             case SLOW_PROMOTE -> cluster.nodes().forEach(n -> n.postgres().slowPromoteUntil = until);
-            case MORE_CONNECTIONS ->
+            case MAX_CONNECTIONS_RAISED ->
                 cluster.nodes().stream().filter(n -> n != primary).forEach(n -> n.postgres()
-                        .getsTooFewConnections(chance));
+                        .getsTooFewConnections(random));
             case CLOCK_JUMP -> jump(victim);
             case DISK_FULL -> traceAndRun(victim, "the disk is full", () -> victim.postgres().diskFullUntil = until);
             case GUARD_KILLED -> killGuard(victim);
             case PAUSE -> pause();
             case CLEAN_RESTART -> victim.shutDownAgent();
-            case HAND_OVER -> cluster.failoverRequests().submitRandom(chance);
-            case OPERATIONS -> cluster.nodeRequests().submitRandom(victim, chance);
-            case STORE_WIPED -> mistakes.wipeDcs();
-            case LATER_MODE -> {
+            case FAILOVER_REQUEST -> cluster.failoverRequests().submitRandom(random);
+            case RESTART_OR_REINIT -> cluster.nodeRequests().submitRandom(victim, random);
+            case DCS_WIPED -> mistakes.wipeDcs();
+            case UNSUPPORTED_FEATURE -> {
                 mistakes.enableUnsupportedFeature(until);
                 // A primary elected before the unsupported feature was configured keeps running. Crash its agent, to
                 // test this case with a new agent that does not remember having been the leader.
                 crashBriefly(primary);
             }
-            case FOREIGN_FOLDER -> mistakes.replaceDataDirectory(node);
-            case FOLDER_UNREADABLE ->
-                traceAndRun(victim, "the data folder cannot be read", () -> victim.postgres().unreadableUntil = until);
+            case FOREIGN_DATA_DIR -> mistakes.replaceDataDirectory(node);
+            case DATA_DIR_UNREADABLE ->
+                traceAndRun(
+                        victim, "the data directory is unreadable", () -> victim.postgres().unreadableUntil = until);
             case TTL_CHANGED -> changeTtl(primary);
             case LEADER_KEY_DELETED -> deleteLeaderKey(primary);
-            case MACHINE_FREEZE -> traceAndRun(victim, "the machine stands still", () -> victim.freezeMachine(until));
+            case MACHINE_FREEZE -> traceAndRun(victim, "the machine freezes", () -> victim.freezeMachine(until));
             case CRASH_BETWEEN_CALLS, FREEZE_BETWEEN_CALLS, SCRIPTS -> {
                 /* Nothing to do here: CallFaults and SimScripts inject these faults during the agent's calls. */
             }
@@ -201,7 +202,7 @@ final class Faults {
     }
 
     void crash(SimNode node) {
-        if (node.process().isPresent() && node.guard().isSound()) {
+        if (node.process().isPresent() && node.guard().canFence()) {
             restartAfter(node, SECOND + duration());
         }
     }
@@ -235,32 +236,34 @@ final class Faults {
      * @param dcsCutNanos the time in nanoseconds for which the new agent cannot reach the DCS, or zero for a random choice
      */
     void crashBriefly(SimNode node, long dcsCutNanos) {
-        if (node.guard().isSound()) {
-            long down = chance.nextLong(3 * SECOND);
+        if (node.guard().canFence()) {
+            long down = random.nextLong(3 * SECOND);
             restartAfter(node, down);
-            if (dcsCutNanos > 0 || chance.nextBoolean()) {
+            if (dcsCutNanos > 0 || random.nextBoolean()) {
                 long until = cluster.scheduler().now() + (dcsCutNanos > 0 ? dcsCutNanos : duration());
-                cut(node.index(), cluster.network().dcs(), node.name(), "the store", until);
+                cut(node.index(), cluster.network().dcs(), node.name(), "the DCS", until);
             }
         }
     }
 
     private void failQueries(SimNode node, long until) {
         PgServer pg = node.postgres();
-        switch (chance.nextInt(5)) {
-            case 0, 1 -> traceAndRun(node, "PostgreSQL does not answer the agent", () -> pg.silentUntil = until);
+        switch (random.nextInt(5)) {
+            case 0, 1 ->
+                traceAndRun(
+                        node, "PostgreSQL does not respond to the agent's queries", () -> pg.unresponsiveUntil = until);
             case 2 -> traceAndRun(node, "checkpoints fail", () -> pg.checkpointsFailUntil = until);
             default -> {
                 // Extend half of the authentication failures by 120 s, so that they outlast primary_start_timeout, as a
                 // wrong password often does.
-                pg.rejectsUntil = Math.max(pg.rejectsUntil, until + (chance.nextBoolean() ? 120 * SECOND : 0));
-                pg.admitsReplication = chance.nextBoolean();
+                pg.rejectsUntil = Math.max(pg.rejectsUntil, until + (random.nextBoolean() ? 120 * SECOND : 0));
+                pg.admitsReplication = random.nextBoolean();
                 cluster.liveness().disturbedUntil(pg.rejectsUntil);
                 cluster.trace()
                         .add(
                                 node.name(),
-                                "FAULT PostgreSQL rejects the agent"
-                                        + (pg.admitsReplication ? "" : " and its replication connections"));
+                                "FAULT the agent's authentication fails"
+                                        + (pg.admitsReplication ? "" : ", also for replication connections"));
             }
         }
     }
@@ -277,8 +280,8 @@ final class Faults {
                 .ifPresent(primary -> {
                     traceAndRun(primary, "a transaction has many subtransactions", () -> primary.postgres()
                             .overflowsFor(duration() + 10 * SECOND));
-                    cluster.scheduler().after(SECOND + chance.nextLong(5 * SECOND), () -> {
-                        if (isOn() && chance.nextBoolean()) {
+                    cluster.scheduler().after(SECOND + random.nextLong(5 * SECOND), () -> {
+                        if (isOn() && random.nextBoolean()) {
                             powerFailure();
                         } else if (isOn()) {
                             cluster.liveness().disturbed();
@@ -292,8 +295,8 @@ final class Faults {
         long back = cluster.scheduler().now() + duration();
         Optional<SimNode> primary = cluster.primary();
         for (SimNode node : cluster.nodes()) {
-            boolean late = primary.equals(Optional.of(node)) && chance.nextBoolean();
-            long until = back + chance.nextLong((late ? 240 : 5) * SECOND);
+            boolean late = primary.equals(Optional.of(node)) && random.nextBoolean();
+            long until = back + random.nextLong((late ? 240 : 5) * SECOND);
             cluster.liveness().disturbedUntil(until);
             crashMachine(node, until);
         }
@@ -305,7 +308,7 @@ final class Faults {
     }
 
     void freeze(SimNode node, long until, String where) {
-        node.process().filter(p -> node.guard().isSound()).ifPresent(p -> {
+        node.process().filter(p -> node.guard().canFence()).ifPresent(p -> {
             p.freezeUntil(until);
             cluster.liveness().disturbedUntil(until);
             cluster.trace()
@@ -323,22 +326,23 @@ final class Faults {
      */
     void stall(SimNode node) {
         Duration lease = cluster.setup().ttl().minus(cluster.setup().slack());
-        long most = SafeTimes.of(lease).killMargin().toNanos() / 2;
+        long maxNanos = SafeTimes.of(lease).killMargin().toNanos() / 2;
         if (!node.isFrozen() && node.postgres().slowUntil < cluster.scheduler().now()) {
-            long stall = 1 + chance.nextLong(most);
+            long stall = 1 + random.nextLong(maxNanos);
             traceAndRun(
                     node,
-                    "the machine stands still for " + stall / 1_000_000 + " ms",
+                    "the machine freezes for " + stall / 1_000_000 + " ms",
                     () -> node.freezeMachine(cluster.scheduler().now() + stall));
         }
     }
 
     private void cut(int one, int other, String from, String to, long until) {
-        int ways = chance.nextInt(4);
+        int ways = random.nextInt(4);
         cluster.trace()
                 .add(
                         from,
-                        "FAULT cut off from " + to + (ways == 0 ? ", outwards" : ways == 1 ? ", inwards" : "") + " for "
+                        "FAULT cut off from " + to
+                                + (ways == 0 ? " (outbound only)" : ways == 1 ? " (inbound only)" : "") + " for "
                                 + (until - cluster.scheduler().now()) / 1_000_000 + " ms");
         if (ways != 1) {
             cluster.network().cut(one, other, until);
@@ -357,19 +361,19 @@ final class Faults {
     }
 
     void cutNodes(SimNode victim, long until) {
-        boolean all = chance.nextBoolean();
+        boolean all = random.nextBoolean();
         for (SimNode other : cluster.nodes()) {
-            if (other != victim && (all || chance.nextBoolean())) {
+            if (other != victim && (all || random.nextBoolean())) {
                 cut(victim.index(), other.index(), victim.name(), other.name(), until);
             }
         }
-        if (all && chance.nextBoolean()) {
-            cut(victim.index(), cluster.network().dcs(), victim.name(), "the store", until);
+        if (all && random.nextBoolean()) {
+            cut(victim.index(), cluster.network().dcs(), victim.name(), "the DCS", until);
         }
     }
 
     private void slowNetwork(long until) {
-        cluster.trace().add("net", "FAULT slow");
+        cluster.trace().add("net", "FAULT high latency");
         cluster.network().slow(until);
         // A third of the messages take up to 3 s, so a DCS request takes 1 s on average.
         cluster.liveness().dcsIsSlow(SECOND, until);
@@ -377,19 +381,16 @@ final class Faults {
     }
 
     void slowDcs(long roundTrip, long until) {
-        cluster.trace().add("store", "FAULT answers after " + roundTrip / 1_000_000 + " ms");
+        cluster.trace().add("dcs", "FAULT round trips take " + roundTrip / 1_000_000 + " ms");
         cluster.network().slowDcs(roundTrip, until);
         cluster.liveness().dcsIsSlow(roundTrip, until);
     }
 
     private void outage(long until) {
         cluster.trace()
-                .add(
-                        "store",
-                        "FAULT nobody reaches it for "
-                                + (until - cluster.scheduler().now()) / 1_000_000 + " ms");
-        cluster.dcs().beginOutage(until, chance.nextBoolean());
-        if (kinds.contains(Fault.GUARD_KILLED) && chance.nextBoolean()) {
+                .add("dcs", "FAULT outage for " + (until - cluster.scheduler().now()) / 1_000_000 + " ms");
+        cluster.dcs().beginOutage(until, random.nextBoolean());
+        if (kinds.contains(Fault.GUARD_KILLED) && random.nextBoolean()) {
             cluster.scheduler().after(2 * SECOND, () -> cluster.primary()
                     .filter(p -> isOn())
                     .ifPresent(this::killGuard));
@@ -398,8 +399,8 @@ final class Faults {
     }
 
     private void election() {
-        cluster.trace().add("store", "FAULT elects a new leader");
-        cluster.dcs().beginElection(cluster.scheduler().now() + SECOND / 2 + chance.nextLong(8 * SECOND));
+        cluster.trace().add("dcs", "FAULT the DCS servers elect a new leader");
+        cluster.dcs().beginElection(cluster.scheduler().now() + SECOND / 2 + random.nextLong(8 * SECOND));
     }
 
     /**
@@ -412,9 +413,9 @@ final class Faults {
                 cluster.setup().shortestTtl().toSeconds(),
                 2 * cluster.setup().slack().toSeconds());
         if (cluster.ledger().hadLeader()
-                && cluster.operator().changeTtl((int) shortest + chance.nextInt(30))
-                && chance.nextBoolean()) {
-            cluster.scheduler().after(chance.nextLong(20 * SECOND), () -> {
+                && cluster.operator().changeTtl((int) shortest + random.nextInt(30))
+                && random.nextBoolean()) {
+            cluster.scheduler().after(random.nextLong(20 * SECOND), () -> {
                 if (isOn() && primary.process().isPresent()) {
                     crashBriefly(primary);
                 }
@@ -426,10 +427,10 @@ final class Faults {
         if (!cluster.ledger().hadLeader()) {
             return;
         }
-        if (chance.nextInt(4) != 0) {
+        if (random.nextInt(4) != 0) {
             crash(leader);
         }
-        cluster.scheduler().after(chance.nextLong(cluster.setup().ttl().toNanos() / 2), () -> {
+        cluster.scheduler().after(random.nextLong(cluster.setup().ttl().toNanos() / 2), () -> {
             if (isOn()) {
                 mistakes.deleteLeaderKey();
             }
@@ -437,13 +438,13 @@ final class Faults {
     }
 
     private void lateWrites(long until) {
-        cluster.trace().add("net", "FAULT some writes arrive late");
+        cluster.trace().add("net", "FAULT some DCS writes are delayed");
         lateUntil = until;
-        cluster.liveness().troubledUntil(until);
+        cluster.liveness().suspendUntil(until);
     }
 
     private void jump(SimNode node) {
-        long by = chance.nextLong(7200 * SECOND) - 3600 * SECOND;
+        long by = random.nextLong(7200 * SECOND) - 3600 * SECOND;
         traceAndRun(node, "the wall clock jumps by " + by / SECOND + " s", () -> node.clock()
                 .setWall(by));
     }
@@ -454,19 +455,19 @@ final class Faults {
      * only after its first decision, because it may not have connected to the guard before that.
      */
     private void killGuard(SimNode node) {
-        boolean agentWell = node.agentAnswers() && node.hasDecided();
-        if (agentWell
+        boolean agentWorks = node.isAgentResponsive() && node.hasDecided();
+        if (agentWorks
                 && node.guard().isAlive()
                 && node.postgres().slowUntil == 0
                 && !node.postgres().servesWhileStopping) {
-            traceAndRun(node, "the guard is killed", node.guard()::end);
+            traceAndRun(node, "the guard is killed", node.guard()::terminate);
         }
     }
 
     void pause() {
         if (!cluster.operator().isPauseSet() && cluster.ledger().hadLeader()) {
             if (cluster.operator().pause()) {
-                cluster.scheduler().after(20 * SECOND + chance.nextLong(100 * SECOND), this::resume);
+                cluster.scheduler().after(20 * SECOND + random.nextLong(100 * SECOND), this::resume);
             }
         }
     }
@@ -480,10 +481,10 @@ final class Faults {
      * out.
      */
     long writeDelay() {
-        if (!isOn() || lateUntil < cluster.scheduler().now() || chance.nextInt(8) != 0) {
+        if (!isOn() || lateUntil < cluster.scheduler().now() || random.nextInt(8) != 0) {
             return 0;
         }
-        long late = chance.nextLong(cluster.setup().ttl().toNanos() * 2);
+        long late = random.nextLong(cluster.setup().ttl().toNanos() * 2);
         // The delayed write may be a renewal that extends the lease of a crashed leader. So count the time allowed for
         // a failover from the write's arrival.
         cluster.liveness().disturbedUntil(cluster.scheduler().now() + late);
@@ -492,7 +493,7 @@ final class Faults {
 
     /** Clears all faults and starts the agents that are down. */
     void healAll() {
-        cluster.trace().add("all", "the network, the store and the machines are healed");
+        cluster.trace().add("all", "all faults of the network, the DCS and the machines are cleared");
         cluster.network().heal();
         cluster.dcs().heal();
         lateUntil = 0;

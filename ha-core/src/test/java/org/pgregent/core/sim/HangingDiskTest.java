@@ -41,7 +41,7 @@ class HangingDiskTest {
             cluster.scheduler().runUntil(120 * SECOND);
             SimNode leader = cluster.primary().orElseThrow();
             leader.postgres().hasDeadDisk = true;
-            cluster.liveness().troubledUntil(900 * SECOND);
+            cluster.liveness().suspendUntil(900 * SECOND);
             cluster.scheduler().runUntil(900 * SECOND);
             assertThat(cluster.nodes())
                     .filteredOn(node -> node.postgres().acceptsWrites())

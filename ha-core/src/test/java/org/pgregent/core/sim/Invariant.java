@@ -17,35 +17,35 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String ONE_PRIMARY = "one-primary";
 
     static final String WRITABLE_ONLY_UNDER_A_LEASE = "writable-only-under-a-lease";
-    static final String NOT_ON_A_LEASE_THAT_IS_OVER = "nothing-becomes-writable-on-a-lease-that-is-over";
-    static final String ACCEPTANCE_BINDS = "a-member-that-accepted-is-not-promoted";
-    static final String TIMELINE_FORWARD = "timeline-goes-forward";
-    static final String TIMELINE_ONCE = "a-timeline-is-begun-once";
-    static final String ONLY_THE_HOLDER_WRITES = "only-the-holder-writes-leader-keys";
-    static final String BEST_CANDIDATE = "the-most-advanced-is-elected";
-    static final String ONE_CLUSTER = "one-cluster";
-    static final String DATA_KEPT = "no-data-lost-unasked";
-    static final String PAUSE_PROMOTES_NOBODY = "pause-promotes-nobody";
-    static final String AGENT_BEFORE_GUARD = "an-awake-agent-stops-before-its-guard";
-    static final String QUIET = "without-faults-nobody-demotes";
-    static final String CONVERGES = "converges-after-healing";
-    static final String LEADER_IN_TIME = "left-in-peace-there-is-a-primary-in-time";
-    static final String HANDS_OVER_ALL = "a-switchover-hands-over-all";
-    static final String NAMED_LEADS = "who-is-named-leads";
-    static final String HAND_OVER_ENDS = "a-hand-over-ends-with-a-leader";
-    static final String USERS_ALLOW = "nobody-is-promoted-whom-the-users-forbid";
-    static final String CLEAN_HANDOVER = "a-clean-hand-over-loses-nothing";
+    static final String NOT_WRITABLE_ON_EXPIRING_LEASE = "not-made-writable-on-an-expiring-lease";
+    static final String FAILSAFE_BLOCKS_PROMOTION = "no-promotion-during-failsafe-acceptance";
+    static final String TIMELINE_FORWARD = "timeline-never-decreases";
+    static final String UNIQUE_TIMELINE = "unique-timeline-numbers";
+    static final String ONLY_LEADER_WRITES = "only-the-leader-writes-cluster-keys";
+    static final String BEST_CANDIDATE = "most-advanced-standby-is-elected";
+    static final String ONE_CLUSTER = "one-system-identifier";
+    static final String DATA_KEPT = "no-unrequested-data-removal";
+    static final String NO_PROMOTION_IN_PAUSE = "no-automatic-promotion-in-pause";
+    static final String AGENT_BEFORE_GUARD = "agent-stops-primary-before-guard";
+    static final String QUIET = "no-demotion-without-faults";
+    static final String CONVERGES = "cluster-recovers-after-faults";
+    static final String LEADER_IN_TIME = "primary-elected-in-time";
+    static final String LOSSLESS_SWITCHOVER = "switchover-transfers-all-wal";
+    static final String REQUESTED_CANDIDATE_LEADS = "requested-candidate-becomes-leader";
+    static final String SWITCHOVER_COMPLETES = "switchover-ends-with-a-primary";
+    static final String PRE_PROMOTE_RESPECTED = "no-promotion-unless-pre-promote-succeeds";
+    static final String CLEAN_HANDOVER = "no-data-loss-on-clean-handover";
     static final String NO_ERROR_IS_LOGGED = "no-error-is-logged";
-    static final String NOTHING_IS_THROWN = "nothing-unexpected-is-thrown";
-    static final String LOSS_IS_BOUNDED = "a-failover-loses-no-more-than-is-allowed";
+    static final String NOTHING_IS_THROWN = "no-unexpected-exception";
+    static final String LOSS_IS_BOUNDED = "failover-loss-within-maximum-lag";
 
     static final String SYNC_KEPT = "no-synchronous-commit-is-lost";
-    static final String SYNC_COVERS = "every-election-would-find-every-commit";
-    static final String SYNC_ELECTS = "enough-members-of-sync-elect-a-leader";
-    static final String SILENT_IS_REPLACED = "a-silent-synchronous-standby-is-replaced";
-    static final String STRICT_ON_TWO = "strict-mode-shows-only-what-two-nodes-have";
+    static final String SYNC_COVERS = "every-sync-quorum-has-every-commit";
+    static final String SYNC_ELECTS = "sync-quorum-can-elect-a-leader";
+    static final String UNRESPONSIVE_STANDBY_REPLACED = "unresponsive-synchronous-standby-is-replaced";
+    static final String STRICT_ON_TWO = "strict-mode-exposes-only-replicated-commits";
 
-    static final String LEFT_RUNNING = "a-primary-that-serves-clients-is-left-running";
+    static final String LEFT_RUNNING = "working-primary-is-not-stopped";
     static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
 
     static List<Invariant> all() {
@@ -55,9 +55,9 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     }
 
     void check(SimCluster cluster) {
-        Optional<String> trouble = broken.apply(cluster);
-        if (trouble.isPresent()) {
-            throw new Violation(name, trouble.get());
+        Optional<String> violation = broken.apply(cluster);
+        if (violation.isPresent()) {
+            throw new Violation(name, violation.get());
         }
     }
 

@@ -67,14 +67,14 @@ class KnownBugsTest {
 
     private static final List<KnownBug> ALL = List.of(
             new KnownBug(
-                    "no leader for ever after a power cut in the midst of a failover",
-                    "a node whose PostgreSQL is down starts it although nobody leads",
+                    "no leader is ever elected after a power failure during a failover",
+                    "a node starts its stopped PostgreSQL even if there is no leader",
                     USUAL,
                     KnownBugsTest::powerCutDuringAFailover,
                     without("there is no leader: start as a standby to take part in the election")),
             new KnownBug(
-                    "a standby that was behind is promoted after a power cut, and what the leader wrote last is lost",
-                    "an agent that has just begun gives the node that PostgreSQL followed time to come back",
+                    "a lagging standby is promoted after a power failure, and the leader's last writes are lost",
+                    "a newly started agent waits for its former upstream to come back",
                     USUAL,
                     KnownBugsTest::leaderComesBackLast,
                     changing(
@@ -88,37 +88,37 @@ class KnownBugsTest {
                                             .with(forgettingUpstream(s.memory().race()))))),
             new KnownBug(
                     "a standby that was started without an upstream never streams",
-                    "a replica is told whom to follow as soon as another node leads",
+                    "a standby is configured to follow the leader as soon as there is one",
                     USUAL,
                     KnownBugsTest::powerCutDuringAFailover,
                     without(
                             "a standby follows the leader, or the member named in replicatefrom",
                             "a standby that does not stream compares its timeline with the leader's")),
             new KnownBug(
-                    "a second primary, because the first one's agent died before it could say that it leads",
-                    "a node's member key says that it may become primary before it is promoted",
+                    "there are two primaries, because the first one's agent died before it published its role",
+                    "a node announces its promotion in its member key beforehand",
                     USUAL,
                     KnownBugsTest::promotedBeforePublishingTheRole,
                     always(KnownBugsTest::withoutThePromoted, "")),
             new KnownBug(
-                    "a standby is promoted beside its primary, because its agent's file names the wrong scope",
-                    "a standby that was never a member here does not register its system identifier",
+                    "a standby is promoted while its primary runs, because its configuration has the wrong scope",
+                    "a standby that was never a member of this scope does not register its system identifier",
                     USUAL,
                     KnownBugsTest::standbyWithTheWrongScope,
                     always(
                             KnownBugsTest::withoutThePrimaryOutside,
                             "the initialize key is missing: a node that belonged to the cluster writes it again")),
             new KnownBug(
-                    "after the store lost its data an empty node makes a new cluster, and the others may not join it",
-                    "a member with the data replaces the empty node's claim",
+                    "after the DCS lost its data, an empty node bootstraps a new cluster that the others cannot join",
+                    "a member with data replaces the empty node's claim of the /initialize key",
                     USUAL,
                     KnownBugsTest::emptyNodeFirst,
                     replacing(
                             "the initialize key is missing: a node that belonged to the cluster writes it again",
                             KnownBugsTest::registerAnyDataDirectory)),
             new KnownBug(
-                    "a failover because the leader's machine stood still for less than a second",
-                    "the lease is renewed so often that a late renewal is in time, whatever loop_wait is",
+                    "a failover because the leader's machine was frozen for less than a second",
+                    "the lease is renewed often enough to tolerate a delayed renewal, regardless of loop_wait",
                     Setup.quiet(7, 31, 12, 9, 17),
                     KnownBugsTest::shortStalls,
                     (local, ports) -> new RealAgent(local, ports) {
@@ -193,10 +193,10 @@ class KnownBugsTest {
      */
     private static Optional<String> promotedBeforePublishingTheRole(SimCluster cluster) {
         SimNode leader = cluster.primary().orElseThrow();
-        SimNode asleep =
+        SimNode frozen =
                 cluster.nodes().stream().filter(n -> n != leader).findFirst().orElseThrow();
         leader.crashMachine();
-        asleep.process().orElseThrow().freezeUntil(cluster.scheduler().now() + 300 * SECOND);
+        frozen.process().orElseThrow().freezeUntil(cluster.scheduler().now() + 300 * SECOND);
         Optional<SimNode> next = Optional.empty();
         while (next.isEmpty()) {
             cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 1000);
@@ -204,7 +204,7 @@ class KnownBugsTest {
         }
         next.get().crashAgent();
         cluster.faults().mistakes().deleteLeaderKey();
-        asleep.process().orElseThrow().thaw();
+        frozen.process().orElseThrow().thaw();
         cluster.scheduler().runUntil(cluster.scheduler().now() + 180 * SECOND);
         return cluster.primary().isPresent() ? Optional.empty() : Optional.of("there is no primary");
     }
@@ -221,7 +221,7 @@ class KnownBugsTest {
         cluster.scheduler().runUntil(cluster.scheduler().now() + 180 * SECOND);
         return standby.postgres().isReplica()
                 ? Optional.empty()
-                : Optional.of(standby.name() + " is no standby any more");
+                : Optional.of(standby.name() + " is no longer a standby");
     }
 
     private static Optional<String> emptyNodeFirst(SimCluster cluster) {
@@ -316,54 +316,54 @@ class KnownBugsTest {
         return Optional.empty();
     }
 
-    private static SimAgent.Factory without(String... sentences) {
+    private static SimAgent.Factory without(String... descriptions) {
         return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
-                        .filter(rule -> !List.of(sentences).contains(rule.sentence()))
+                        .filter(rule -> !List.of(descriptions).contains(rule.sentence()))
                         .toList()));
     }
 
-    private static SimAgent.Factory replacing(String sentence, Function<Situation, Optional<Decision>> other) {
+    private static SimAgent.Factory replacing(String description, Function<Situation, Optional<Decision>> other) {
         return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
-                        .map(rule -> rule.sentence().equals(sentence) ? Rule.rule(sentence, other) : rule)
+                        .map(rule -> rule.sentence().equals(description) ? Rule.rule(description, other) : rule)
                         .toList()));
     }
 
     /**
      * Returns a factory of deliberately faulty agents, whose decision rules all receive their input as falsified by
-     * {@code sees}. The rule named {@code registering} is replaced with {@link #registerAnyDataDirectory}.
+     * {@code falsify}. The rule named {@code registering} is replaced with {@link #registerAnyDataDirectory}.
      */
-    private static SimAgent.Factory always(Function<Situation, Situation> sees, String registering) {
+    private static SimAgent.Factory always(Function<Situation, Situation> falsify, String registering) {
         return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
                         .map(rule -> rule.sentence().equals(registering)
                                 ? Rule.rule(registering, KnownBugsTest::registerAnyDataDirectory)
-                                : seeing(rule, sees))
+                                : seeing(rule, falsify))
                         .toList()));
     }
 
     /**
-     * Returns a factory of deliberately faulty agents, in which the decision rule named {@code sentence} receives its
-     * input as falsified by {@code sees}.
+     * Returns a factory of deliberately faulty agents, in which the decision rule named {@code description} receives its
+     * input as falsified by {@code falsify}.
      */
-    private static SimAgent.Factory changing(String sentence, Function<Situation, Situation> sees) {
+    private static SimAgent.Factory changing(String description, Function<Situation, Situation> falsify) {
         return (local, ports) -> new RealAgent(MutantAgents.withRules(
                 local,
                 ports,
                 RuleBook.RULES.stream()
-                        .map(rule -> rule.sentence().equals(sentence) ? seeing(rule, sees) : rule)
+                        .map(rule -> rule.sentence().equals(description) ? seeing(rule, falsify) : rule)
                         .toList()));
     }
 
-    private static Rule seeing(Rule rule, Function<Situation, Situation> sees) {
-        Function<Situation, Optional<Decision>> applies = s -> rule.applies().apply(sees.apply(s));
+    private static Rule seeing(Rule rule, Function<Situation, Situation> falsify) {
+        Function<Situation, Optional<Decision>> applies = s -> rule.applies().apply(falsify.apply(s));
         return new Rule(rule.sentence(), rule.inPause(), applies);
     }
 }

@@ -18,13 +18,13 @@ final class Ledger {
      * How long past node states are kept (5 s), to check that the best standby was promoted. An agent bases a promotion
      * only on status responses that are younger than this.
      */
-    private static final long REMEMBERED_NANOS = 5_000_000_000L;
+    private static final long RECENT_NANOS = 5_000_000_000L;
 
     private record Seen(long at, String node, Point wal, boolean eligible) {}
 
     private final SimCluster cluster;
     private final DataLossCheck losses;
-    private final ArrayDeque<List<Seen>> remembered = new ArrayDeque<>();
+    private final ArrayDeque<List<Seen>> recentStates = new ArrayDeque<>();
     private final TreeSet<String> excused = new TreeSet<>();
     private final TreeMap<String, Integer> allowed = new TreeMap<>();
     private Optional<String> claimant = Optional.empty();
@@ -35,7 +35,7 @@ final class Ledger {
     private long timelineSince;
     private long timelineMaxNanos;
     private final Set<Long> timelinesBegun = new HashSet<>();
-    private final Set<String> promotedInAWipe = new HashSet<>();
+    private final Set<String> promotingDuringDcsWipe = new HashSet<>();
     private long timelineRecorded;
     private long acknowledged;
     private int leaders;
@@ -102,9 +102,9 @@ final class Ledger {
 
     private void acknowledge(SimNode node, PgServer pg) {
         Point upTo = new Point(pg.wal.branch(), pg.sync.acknowledged());
-        boolean news = upTo.lsn() > upTo.branch().start() + PgServer.RECORD_BYTES
+        boolean advanced = upTo.lsn() > upTo.branch().start() + PgServer.RECORD_BYTES
                 && lastAcknowledged().filter(upTo::isPrefixOf).isEmpty();
-        if (!news) {
+        if (!advanced) {
             return;
         }
         cluster.syncGuarantee().clientsRelyOn(node, upTo);
@@ -128,7 +128,7 @@ final class Ledger {
             cluster.violated(
                     Invariant.TIMELINE_FORWARD,
                     node.name() + " acknowledged a write on timeline " + timeline + " after one on timeline "
-                            + timelineMax + ", the store knew " + timelineRecorded);
+                            + timelineMax + "; the DCS has recorded timeline " + timelineRecorded);
         }
         if (timeline != timelineMax) {
             timelineSince = now;
@@ -150,12 +150,13 @@ final class Ledger {
         cluster.failsafe().becamePrimary(node);
         PgServer pg = node.postgres();
         if (settled && cluster.setup().isQuiet()) {
-            cluster.violated(Invariant.QUIET, node.name() + " became primary although nothing had happened");
+            cluster.violated(Invariant.QUIET, node.name() + " became primary although no fault was injected");
         }
         if (hadLeader && !clusterId.equals(pg.systemId)) {
             cluster.violated(
                     Invariant.ONE_CLUSTER,
-                    node.name() + " " + how + " with system id " + pg.systemId + ", the cluster's is " + clusterId);
+                    node.name() + " " + how + " with system identifier " + pg.systemId + ", the cluster's is "
+                            + clusterId);
         }
         cluster.syncGuarantee().becamePrimary(node);
         losses.becamePrimary(node);
@@ -178,8 +179,8 @@ final class Ledger {
         Optional<Long> stopAt = node.guard().stopAtNanos();
         if (stopAt.isPresent() && node.clock().monotonicNanos() - stopAt.get() >= 0) {
             cluster.violated(
-                    Invariant.NOT_ON_A_LEASE_THAT_IS_OVER,
-                    node.name() + " goes to make PostgreSQL writable after D - B");
+                    Invariant.NOT_WRITABLE_ON_EXPIRING_LEASE,
+                    node.name() + " makes PostgreSQL writable although its lease is about to expire");
         }
     }
 
@@ -197,23 +198,28 @@ final class Ledger {
      * @param next the number of the new timeline
      */
     void promotionRequested(SimNode node, long next) {
-        promotedInAWipe.remove(node.name());
-        boolean asks = cluster.setup().faults().contains(Fault.SCRIPTS);
+        promotingDuringDcsWipe.remove(node.name());
+        boolean hasPrePromote = cluster.setup().faults().contains(Fault.SCRIPTS);
         // Check that pre_promote allowed this promotion since the node last acquired the leader key. Skip that if an
         // operator recently deleted the key, because the node may have reacquired it after the script ran.
-        boolean robbed = cluster.faults().mistakes().lostLeaderKeyRecently(node);
-        if (asks && !robbed && !cluster.faults().wipedLately() && allowed.getOrDefault(node.name(), -1) != leaders) {
+        boolean keyDeleted = cluster.faults().mistakes().lostLeaderKeyRecently(node);
+        if (hasPrePromote
+                && !keyDeleted
+                && !cluster.faults().wipedLately()
+                && allowed.getOrDefault(node.name(), -1) != leaders) {
             cluster.violated(
-                    Invariant.USERS_ALLOW, node.name() + " is being promoted, and pre_promote did not allow it");
+                    Invariant.PRE_PROMOTE_RESPECTED,
+                    node.name() + " is being promoted although pre_promote did not allow it");
         }
         if (cluster.operator().isPausedForAll() && !cluster.failoverRequests().named(node)) {
-            cluster.violated(Invariant.PAUSE_PROMOTES_NOBODY, node.name() + " is being promoted in pause");
+            cluster.violated(
+                    Invariant.NO_PROMOTION_IN_PAUSE, node.name() + " is being promoted while the cluster is paused");
         }
         if (next <= timelineRecorded) {
             cluster.violated(
                     Invariant.TIMELINE_FORWARD,
-                    node.name() + " is being promoted to timeline " + next + ", and the store knows "
-                            + timelineRecorded);
+                    node.name() + " is being promoted to timeline " + next
+                            + ", but the DCS has already recorded timeline " + timelineRecorded);
         }
     }
 
@@ -224,9 +230,10 @@ final class Ledger {
     void timelineBegins(SimNode node, long timeline) {
         // Skip the check if the DCS lost its data during this promotion, because the other nodes then cannot know that
         // this timeline number is taken.
-        if (!promotedInAWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
+        if (!promotingDuringDcsWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
             cluster.violated(
-                    Invariant.TIMELINE_ONCE, node.name() + " begins timeline " + timeline + ", as another did");
+                    Invariant.UNIQUE_TIMELINE,
+                    node.name() + " begins timeline " + timeline + ", but that number was already used");
         }
     }
 
@@ -239,7 +246,7 @@ final class Ledger {
         timelinesBegun.clear();
         cluster.nodes().stream()
                 .filter(node -> node.postgres().promoting)
-                .forEach(node -> promotedInAWipe.add(node.name()));
+                .forEach(node -> promotingDuringDcsWipe.add(node.name()));
         timelineMax = 0;
         timelineMaxNanos = 0;
         claimant = Optional.empty();
@@ -247,9 +254,10 @@ final class Ledger {
         cluster.syncGuarantee().forget();
     }
 
-    void postmasterEnded(SimNode node) {
+    void postmasterExited(SimNode node) {
         if (settled && cluster.setup().isQuiet()) {
-            cluster.violated(Invariant.QUIET, "PostgreSQL of " + node.name() + " ended although nothing had happened");
+            cluster.violated(
+                    Invariant.QUIET, "PostgreSQL of " + node.name() + " exited although no fault was injected");
         }
     }
 
@@ -259,12 +267,12 @@ final class Ledger {
      */
     void guardIntervened(SimNode node) {
         PgServer pg = node.postgres();
-        boolean toldToStop = pg.state == PgServer.State.STOPPING;
-        boolean awake = node.upNanos() > cluster.setup().ttl().toNanos();
-        if (awake && pg.acceptsWrites() && !toldToStop && !cluster.operator().isPaused()) {
+        boolean stopping = pg.state == PgServer.State.STOPPING;
+        boolean agentWorks = node.upNanos() > cluster.setup().ttl().toNanos();
+        if (agentWorks && pg.acceptsWrites() && !stopping && !cluster.operator().isPaused()) {
             cluster.violated(
                     Invariant.AGENT_BEFORE_GUARD,
-                    "the guard of " + node.name() + " had to stop a primary whose agent was awake");
+                    "the guard of " + node.name() + " had to stop a primary whose agent was running normally");
         }
     }
 
@@ -272,18 +280,22 @@ final class Ledger {
     void dataDirectoryGone(SimNode node, boolean removed) {
         PgServer pg = node.postgres();
         cluster.trace()
-                .add(node.name(), "postgres: data folder " + (removed ? "removed" : "set aside") + " at " + pg.wal);
-        boolean asked = removed && cluster.nodeRequests().consumeReinitRequest(node);
+                .add(node.name(), "postgres: data directory " + (removed ? "removed" : "renamed") + " at " + pg.wal);
+        boolean requested = removed && cluster.nodeRequests().consumeReinitRequest(node);
         boolean leads =
                 cluster.dcs().holder().map(h -> h.node().equals(node.name())).orElse(false);
-        if (pg.dataDir == DataDir.PRESENT && asked && leads) {
-            cluster.violated(Invariant.DATA_KEPT, node.name() + " removed its data folder, and is the leader");
+        if (pg.dataDir == DataDir.PRESENT && requested && leads) {
+            cluster.violated(
+                    Invariant.DATA_KEPT, node.name() + " removed its data directory although it is the leader");
         }
         if (pg.dataDir == DataDir.PRESENT
                 && removed
-                && !asked
+                && !requested
                 && cluster.setup().rewinds()) {
-            cluster.violated(Invariant.DATA_KEPT, node.name() + " removed its data folder, which nothing asks for");
+            cluster.violated(
+                    Invariant.DATA_KEPT,
+                    node.name()
+                            + " removed its data directory although neither an operator nor the configuration requested it");
         }
         if (hadLeader && pg.dataDir == DataDir.PRESENT && pg.systemId.equals(clusterId)) {
             boolean last = cluster.nodes().stream()
@@ -292,7 +304,9 @@ final class Ledger {
                             && n.postgres().systemId.equals(clusterId));
             if (last || !removed) {
                 cluster.violated(
-                        Invariant.DATA_KEPT, node.name() + " took away " + (last ? "the last copy" : "data in use"));
+                        Invariant.DATA_KEPT,
+                        node.name() + " discarded "
+                                + (last ? "the last copy of the cluster's data" : "a data directory of this cluster"));
             }
         }
     }
@@ -306,7 +320,7 @@ final class Ledger {
         if (!write.key().equals("status")) {
             cluster.trace()
                     .add(
-                            "store",
+                            "dcs",
                             write.writer() + " wrote " + write.key()
                                     + (write.key().equals("config")
                                             ? ""
@@ -316,23 +330,26 @@ final class Ledger {
         boolean holder = write.holder().equals(author);
         // If an operator deleted the leader key, the leader may not know it yet, so its conditional writes are still
         // allowed.
-        boolean robbed = write.holder().isEmpty() && cluster.faults().leaderKeyLostRecently()
+        boolean keyDeleted = write.holder().isEmpty() && cluster.faults().leaderKeyLostRecently()
                 || cluster.faults().mistakes().lostLeaderKeyRecently(cluster.node(write.writer()));
-        boolean lateButTied = write.guarded() && (write.holderWhenSent().equals(author) || robbed);
+        boolean lateButConditional = write.guarded() && (write.holderWhenSent().equals(author) || keyDeleted);
         boolean allowed =
                 switch (write.key()) {
                     case "leader" -> write.before().isEmpty() || holder;
-                    case "initialize" -> holder || lateButTied || mayInitialize(write);
+                    case "initialize" -> holder || lateButConditional || mayInitialize(write);
                     case "config" ->
-                        holder || lateButTied || (write.holder().isEmpty() && !hadLeader && claimant.equals(author));
+                        holder
+                                || lateButConditional
+                                || (write.holder().isEmpty() && !hadLeader && claimant.equals(author));
                     // While there is no leader, any node may delete a scheduled switchover. Allow such a write for one
                     // more HA cycle after an election, because the writer may not have seen the new leader yet.
-                    case "failover" -> holder || lateButTied || write.guarded() && leaderSince() < longestCycle();
-                    default -> holder || lateButTied;
+                    case "failover" ->
+                        holder || lateButConditional || write.guarded() && leaderSince() < longestCycle();
+                    default -> holder || lateButConditional;
                 };
         if (!allowed) {
             cluster.violated(
-                    Invariant.ONLY_THE_HOLDER_WRITES,
+                    Invariant.ONLY_LEADER_WRITES,
                     write.writer() + " wrote " + write.key() + "=" + write.value()
                             + " while the leader key was held by "
                             + write.holder().orElse("nobody"));
@@ -405,16 +422,16 @@ final class Ledger {
                     node.name(),
                     pg.wal,
                     pg.isReplica()
-                            && !pg.isSilent()
+                            && !pg.isUnresponsive()
                             && !pg.sync.isReplaying()
                             && !pg.isUnreadable()
                             && !cluster.failsafe().isOutside(node)
-                            && node.agentAnswers()
+                            && node.isAgentResponsive()
                             && cluster.dcs().member(node.name()).isPresent()));
         }
-        remembered.addLast(all);
-        while (now - remembered.peekFirst().get(0).at() > REMEMBERED_NANOS) {
-            remembered.removeFirst();
+        recentStates.addLast(all);
+        while (now - recentStates.peekFirst().get(0).at() > RECENT_NANOS) {
+            recentStates.removeFirst();
         }
     }
 
@@ -436,27 +453,27 @@ final class Ledger {
                 // Skip the check after the DCS lost its data, because members that have not registered again cannot be
                 // queried.
                 || cluster.faults().wipedLately()
-                || remembered.isEmpty()
-                || now - remembered.peekFirst().get(0).at() < REMEMBERED_NANOS * 9 / 10
-                || cluster.faults().lastNetworkChange() > now - REMEMBERED_NANOS) {
+                || recentStates.isEmpty()
+                || now - recentStates.peekFirst().get(0).at() < RECENT_NANOS * 9 / 10
+                || cluster.faults().lastNetworkChange() > now - RECENT_NANOS) {
             return;
         }
         for (SimNode other : cluster.nodes()) {
-            if (other == node || !cluster.replication().reaches(node, other) || other.upNanos() < REMEMBERED_NANOS) {
+            if (other == node || !cluster.replication().reaches(node, other) || other.upNanos() < RECENT_NANOS) {
                 continue;
             }
-            Seen then = remembered.peekFirst().get(other.index());
-            boolean always =
-                    remembered.stream().allMatch(seen -> seen.get(other.index()).eligible());
-            if (always
-                    && pg.wal.isPrefixOf(then.wal())
-                    && pg.wal.lsn() < then.wal().lsn()
+            Seen oldest = recentStates.peekFirst().get(other.index());
+            boolean alwaysEligible = recentStates.stream()
+                    .allMatch(seen -> seen.get(other.index()).eligible());
+            if (alwaysEligible
+                    && pg.wal.isPrefixOf(oldest.wal())
+                    && pg.wal.lsn() < oldest.wal().lsn()
                     && !other.isForbidden()
                     && !cluster.failoverRequests().mayPassOver(node, other)) {
                 cluster.violated(
                         Invariant.BEST_CANDIDATE,
                         node.name() + " at " + pg.wal + " is promoted, though " + other.name() + " has been at "
-                                + then.wal() + " and within reach for seconds");
+                                + oldest.wal() + " and within reach for seconds");
             }
         }
     }

@@ -37,7 +37,7 @@ final class Liveness {
 
     private final SimCluster cluster;
     private long disturbedAt;
-    private long troubledUntil;
+    private long suspendedUntil;
     private long primaryAt;
     private long dcsRoundTrip;
     private long dcsSlowUntil;
@@ -64,17 +64,17 @@ final class Liveness {
     }
 
     /** Suspends the liveness check until the given time, for example because a promotion is slow. */
-    void troubledUntil(long nanos) {
+    void suspendUntil(long nanos) {
         disturbed();
-        troubledUntil = Math.max(troubledUntil, nanos);
+        suspendedUntil = Math.max(suspendedUntil, nanos);
     }
 
     /** Returns whether the DCS is available and no write to it is delayed. */
-    boolean isCalm() {
+    boolean isDcsHealthy() {
         return !cluster.dcs().isOut()
                 && !cluster.dcs().isElecting()
                 && cluster.network().dcsDelay() == 0
-                && troubledUntil <= cluster.scheduler().now();
+                && suspendedUntil <= cluster.scheduler().now();
     }
 
     /**
@@ -96,14 +96,15 @@ final class Liveness {
 
     void check() {
         long now = cluster.scheduler().now();
-        List<SimNode> living = cluster.nodes().stream().filter(this::isLiving).toList();
+        List<SimNode> living =
+                cluster.nodes().stream().filter(this::canTakePart).toList();
         boolean excused = !cluster.ledger().hadLeader()
                 || cluster.operator().isPaused()
                 || cluster.dcs().isOut()
                 || cluster.dcs().isElecting()
                 || isHalfCutOff()
                 || leaderMayRecover(living)
-                || troubledUntil > now;
+                || suspendedUntil > now;
         if (excused) {
             disturbed();
         }
@@ -122,8 +123,8 @@ final class Liveness {
                                     .map(node -> node.name() + ": " + node.lastReason())
                                     .toList());
         }
-        // If a node reports that it lacks a quorum, excuse the nodes that leave the election to a better candidate,
-        // because they would lack the quorum too.
+        // If a node reports that it lacks a quorum, skip the nodes that defer to a better candidate. They would lack
+        // the quorum too.
         boolean tooFewVotes = living.stream().anyMatch(node -> node.reports("Quorum requirement"));
         living.stream()
                 .filter(node -> !(tooFewVotes && (node.reports("is ahead of my") || node.reports("equally tolerable"))))
@@ -141,7 +142,7 @@ final class Liveness {
                 .findFirst()
                 .ifPresent(node -> cluster.violated(
                         Invariant.LEADER_IN_TIME,
-                        "%d s after the last fault, and %d s after the last primary, there is none, and %s only says: %s"
+                        "there is no primary %d s after the last fault and %d s after the last primary stopped; %s reports: %s"
                                 .formatted(
                                         (now - disturbedAt) / SECOND,
                                         (now - primaryAt) / SECOND,
@@ -200,12 +201,12 @@ final class Liveness {
      * close such a connection within seconds.
      */
     private boolean isHalfCutOff() {
-        int store = cluster.network().dcs();
+        int dcs = cluster.network().dcs();
         return cluster.dcs()
                 .holder()
                 .map(holder -> cluster.node(holder.node()).index())
-                .filter(leader -> cluster.network().open(leader, store)
-                        && !cluster.network().open(store, leader))
+                .filter(leader -> cluster.network().open(leader, dcs)
+                        && !cluster.network().open(dcs, leader))
                 .isPresent();
     }
 
@@ -213,9 +214,10 @@ final class Liveness {
         long ttl = cluster.operator().longestTtl().toNanos();
         // Allow one more ttl while the /failover key exists, because during the first ttl only a node with all of the
         // former leader's WAL may become leader.
-        boolean ordered = cluster.dcs().text(SimCluster.BASE + "/failover").isPresent();
+        boolean failoverRequested =
+                cluster.dcs().text(SimCluster.BASE + "/failover").isPresent();
         return (cluster.faults().mistakes().wipedSince(2 * ttl + 60 * SECOND) ? 2 * ttl : ttl)
-                + (ordered ? ttl : 0)
+                + (failoverRequested ? ttl : 0)
                 + ROUND_TRIPS * slowRoundTrip()
                 + cluster.setup().raceBackoff().toNanos()
                 + 10 * SECOND;
@@ -225,13 +227,13 @@ final class Liveness {
      * Returns whether the node can take part in an election. A node that is still replaying its WAL cannot, but the
      * other nodes must elect a leader regardless.
      */
-    private boolean isLiving(SimNode node) {
-        return node.agentAnswers()
+    private boolean canTakePart(SimNode node) {
+        return node.isAgentResponsive()
                 && cluster.network()
                         .openBothWays(node.index(), cluster.network().dcs())
                 && !node.postgres().diskFull()
                 && !node.postgres().sync.isReplaying()
                 && node.postgres().recoveryNanos == 0
-                && !node.postgres().isSilent();
+                && !node.postgres().isUnresponsive();
     }
 }

@@ -22,32 +22,32 @@ record Mode(SyncSettings.Mode synchronous, boolean strict, boolean failsafe) {
      * @throws IllegalArgumentException if no mode matches
      */
     static Mode draw(long seed, String wanted) {
-        SplittableRandom chance = new SplittableRandom(seed * 67 + 29);
-        List<String> words = wanted.isEmpty() ? List.of() : List.of(wanted.split(","));
-        return Stream.generate(() -> draw(chance))
+        SplittableRandom random = new SplittableRandom(seed * 67 + 29);
+        List<String> constraints = wanted.isEmpty() ? List.of() : List.of(wanted.split(","));
+        return Stream.generate(() -> draw(random))
                 .limit(10_000)
-                .filter(mode -> words.stream().allMatch(mode::matches))
+                .filter(mode -> constraints.stream().allMatch(mode::matches))
                 .findFirst()
-                .orElseThrow(() -> new IllegalArgumentException("no mode is '" + wanted
+                .orElseThrow(() -> new IllegalArgumentException("no mode matches '" + wanted
                         + "': combine off, on, quorum or synchronous; strict or no-strict; failsafe or no-failsafe"));
     }
 
-    private static Mode draw(SplittableRandom chance) {
-        int share = chance.nextInt(10);
+    private static Mode draw(SplittableRandom random) {
+        int share = random.nextInt(10);
         SyncSettings.Mode synchronous =
                 share < 4 ? SyncSettings.Mode.OFF : share < 7 ? SyncSettings.Mode.ON : SyncSettings.Mode.QUORUM;
-        boolean strict = synchronous != SyncSettings.Mode.OFF && chance.nextInt(3) == 0;
-        return new Mode(synchronous, strict, chance.nextInt(3) == 0);
+        boolean strict = synchronous != SyncSettings.Mode.OFF && random.nextInt(3) == 0;
+        return new Mode(synchronous, strict, random.nextInt(3) == 0);
     }
 
     boolean isSynchronous() {
         return synchronous != SyncSettings.Mode.OFF;
     }
 
-    private boolean matches(String word) {
-        return word.equals("synchronous")
+    private boolean matches(String constraint) {
+        return constraint.equals("synchronous")
                 ? isSynchronous()
-                : List.of(toString().split(",")).contains(word);
+                : List.of(toString().split(",")).contains(constraint);
     }
 
     /** Returns this mode in the form that {@link #draw} parses, such as {@code quorum,strict,no-failsafe}. */

@@ -12,7 +12,7 @@ import org.pgregent.core.agent.Ports;
  *
  * @param name the name for the {@code --mutant} option
  * @param invariant the invariant that must detect the bug in at least one seed; others may detect it in other seeds
- * @param mistake a short description of the bug
+ * @param description a short description of the bug
  * @param ports wraps the agent's ports
  * @param world modifies the machines or the DCS before the run
  * @param agents creates the agent
@@ -20,13 +20,12 @@ import org.pgregent.core.agent.Ports;
 record Mutant(
         String name,
         String invariant,
-        String mistake,
+        String description,
         BiFunction<SimNode, Ports, Ports> ports,
         Consumer<SimCluster> world,
         BiFunction<LocalNode, Ports, SimAgent> agents) {
 
-    static final Mutant NONE =
-            new Mutant("none", "", "no mistake", (node, ports) -> ports, cluster -> {}, RealAgent::new);
+    static final Mutant NONE = new Mutant("none", "", "no bug", (node, ports) -> ports, cluster -> {}, RealAgent::new);
 
     /**
      * Returns whether the run detected this deliberate bug, that is, violated the expected invariant. For
@@ -39,15 +38,16 @@ record Mutant(
                 .isPresent();
     }
 
-    static Mutant ports(String name, String invariant, String mistake, BiFunction<SimNode, Ports, Ports> ports) {
-        return new Mutant(name, invariant, mistake, ports, NONE.world, NONE.agents);
+    static Mutant ports(String name, String invariant, String description, BiFunction<SimNode, Ports, Ports> ports) {
+        return new Mutant(name, invariant, description, ports, NONE.world, NONE.agents);
     }
 
-    static Mutant world(String name, String invariant, String mistake, Consumer<SimCluster> world) {
-        return new Mutant(name, invariant, mistake, NONE.ports, world, NONE.agents);
+    static Mutant world(String name, String invariant, String description, Consumer<SimCluster> world) {
+        return new Mutant(name, invariant, description, NONE.ports, world, NONE.agents);
     }
 
-    static Mutant agent(String name, String invariant, String mistake, BiFunction<LocalNode, Ports, SimAgent> agents) {
-        return new Mutant(name, invariant, mistake, NONE.ports, NONE.world, agents);
+    static Mutant agent(
+            String name, String invariant, String description, BiFunction<LocalNode, Ports, SimAgent> agents) {
+        return new Mutant(name, invariant, description, NONE.ports, NONE.world, agents);
     }
 }

@@ -52,12 +52,12 @@ final class Mutants {
     private static List<Mutant> recovery() {
         return List.of(
                 Mutant.ports(
-                        "never-recovers-alone",
+                        "skips-single-user-recovery",
                         Invariant.LEADER_IN_TIME,
-                        "a crashed primary is started as a standby although it cannot open as one",
+                        "a crashed primary is started as a standby although it can never accept connections as one",
                         (node, p) -> Wrappers.changing(p, "recoverCrashIfNeeded", (real, args, call) -> null)),
                 Mutant.ports(
-                        "follows-only-when-open",
+                        "starting-standby-keeps-upstream",
                         Invariant.CONVERGES,
                         "a standby that is still starting keeps its primary_conninfo",
                         (node, p) -> Wrappers.changing(p, "follow", (real, args, call) -> {
@@ -67,7 +67,7 @@ final class Mutants {
                             return call.call();
                         })),
                 Mutant.world(
-                        "sync-abstains-for-ever",
+                        "sync-no-primary-conninfo",
                         Invariant.SYNC_ELECTS,
                         "a standby without an upstream has no primary_conninfo, and so reports no receive position",
                         cluster -> cluster.nodes().forEach(node -> node.postgres().sync.omitsConninfo = true)));
@@ -84,27 +84,27 @@ final class Mutants {
     private static List<Mutant> guard() {
         return List.of(
                 Mutant.ports(
-                        "guard-not-told",
+                        "guard-never-armed",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the acknowledgement of the guard is taken for granted",
+                        "the agent assumes that the guard is armed but never sends it the deadline",
                         (node, p) -> {
-                            node.guard().believed = true;
+                            node.guard().assumedArmed = true;
                             return Wrappers.with(p, new Wrappers.NeverArmedGuard(p.guard()));
                         }),
                 Mutant.world(
                         "guard-waits-for-the-deadline",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the guard begins at D, not at D - G",
+                        "the guard signals PostgreSQL when the lease expires, not one kill margin earlier",
                         cluster -> cluster.nodes().forEach(n -> n.guard().waitsForTheDeadline = true)),
                 Mutant.world(
                         "guard-dies-with-the-agent",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the guard is no process of its own",
+                        "the guard is not a separate process",
                         cluster -> cluster.nodes().forEach(n -> n.guard().diesWithTheAgent = true)),
                 Mutant.ports(
                         "guard-gets-a-longer-deadline",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the guard is told D + B",
+                        "the guard receives a deadline that is later than the lease expiry",
                         (node, p) -> Wrappers.with(p, new ForwardingGuard(p.guard()) {
                             @Override
                             public boolean arm(long deadline, Duration margin, Duration timeout) {
@@ -125,7 +125,7 @@ final class Mutants {
                 Mutant.ports(
                         "renewal-limited-to-3-s",
                         Invariant.QUIET,
-                        "a renewal gets 3 s at most, whatever retry_timeout says",
+                        "a lease renewal times out after 3 s, regardless of retry_timeout",
                         (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public boolean renew(Lease lease, Duration timeout) throws DcsException {
@@ -133,27 +133,25 @@ final class Mutants {
                             }
                         })),
                 Mutant.ports(
-                        "lease-counted-too-late",
+                        "lease-counted-from-response",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the lease is counted from the answer, not from before the request",
+                        "the lease is counted from the response, not from before the request",
                         (node, p) -> Wrappers.with(
                                 p,
                                 new Wrappers.SuppliedClock(
                                         p.clock(),
                                         () -> p.clock().monotonicNanos()
-                                                + (Wrappers.calledBy("LeaseKeeper", "renew", "granted")
-                                                        ? 3_000_000_000L
-                                                        : 0)))),
+                                                + (Wrappers.calledBy("LeaseKeeper", "renew") ? 3_000_000_000L : 0)))),
                 Mutant.ports(
-                        "slack-hidden",
+                        "early-lease-expiry-ignored",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the store may end leases early and does not say so",
+                        "the DCS may expire leases early, but the plug-in does not report that",
                         (node, p) -> Wrappers.with(
                                 p, granting(p.dcs(), lease -> new Lease(lease.id(), lease.ttl(), Duration.ZERO)))),
                 Mutant.ports(
-                        "lease-overstated",
+                        "lease-ttl-overstated",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "the store grants less than it says",
+                        "the DCS grants a shorter ttl than it reports",
                         (node, p) -> Wrappers.with(
                                 p,
                                 granting(
@@ -161,14 +159,14 @@ final class Mutants {
                                         lease -> new Lease(
                                                 lease.id(), lease.ttl().plusSeconds(5), lease.slack())))),
                 Mutant.world(
-                        "former-lease-ended",
+                        "previous-lease-revoked",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "a restarted agent ends its former lease when it has another ttl than the one wanted now",
+                        "a restarted agent revokes its previous lease if that lease has a different ttl",
                         cluster -> cluster.dcs().resumesOnlyTheSameTtl = true),
                 Mutant.ports(
-                        "renewed-without-commit",
+                        "unconfirmed-renewal-counts",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "a renewal that nobody confirmed counts",
+                        "a renewal that the DCS did not confirm counts as successful",
                         (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public boolean renew(Lease lease, Duration timeout) {
@@ -181,8 +179,8 @@ final class Mutants {
                         })),
                 Mutant.ports(
                         "leader-key-without-lease",
-                        Invariant.ONLY_THE_HOLDER_WRITES,
-                        "the leader key does not hang on the lease",
+                        Invariant.ONLY_LEADER_WRITES,
+                        "the leader key is not attached to the lease",
                         (node, p) -> Wrappers.with(p, new ForwardingDcs(p.dcs()) {
                             @Override
                             public WriteResult put(
@@ -201,36 +199,36 @@ final class Mutants {
     private static List<Mutant> keys() {
         return List.of(
                 Mutant.ports(
-                        "leader-keys-unguarded",
-                        Invariant.ONLY_THE_HOLDER_WRITES,
-                        "status, history and config are written whatever is there",
+                        "cluster-keys-written-blindly",
+                        Invariant.ONLY_LEADER_WRITES,
+                        "the /status, /history and /config keys are written without a version check",
                         (node, p) -> Wrappers.with(
                                 p, expecting(p.dcs(), e -> e instanceof Expect.At ? Expect.anything() : e))),
                 Mutant.ports(
                         "leader-key-overwritten",
-                        Invariant.ONLY_THE_HOLDER_WRITES,
-                        "the leader key is taken whoever has it",
+                        Invariant.ONLY_LEADER_WRITES,
+                        "the leader key is written even if another node holds it",
                         (node, p) -> Wrappers.with(
                                 p, expecting(p.dcs(), e -> e instanceof Expect.Absent ? Expect.anything() : e))),
                 Mutant.ports(
-                        "released-unseen",
-                        Invariant.ONLY_THE_HOLDER_WRITES,
-                        "the leader key is deleted whoever has it",
+                        "leader-key-deleted-blindly",
+                        Invariant.ONLY_LEADER_WRITES,
+                        "the leader key is deleted even if another node holds it",
                         (node, p) -> Wrappers.with(
                                 p, expecting(p.dcs(), e -> e instanceof Expect.HeldBy ? Expect.anything() : e))),
                 Mutant.ports(
-                        "reads-the-past",
+                        "stale-dcs-reads",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "decides on what the store said ten seconds ago",
+                        "the agent decides on DCS contents that are ten seconds old",
                         (node, p) -> Wrappers.with(p, new Wrappers.StaleDcs(p))));
     }
 
     private static List<Mutant> observations() {
         return List.of(
                 Mutant.ports(
-                        "elects-on-old-answers",
+                        "elects-on-stale-positions",
                         Invariant.BEST_CANDIDATE,
-                        "the members' positions are not asked anew",
+                        "the election uses outdated WAL positions of the other members",
                         (node, p) -> Wrappers.answering(
                                 p,
                                 a -> new PeerAnswer(
@@ -244,39 +242,39 @@ final class Mutants {
                                         a.down(),
                                         a.abstains()))),
                 Mutant.world(
-                        "seen-stopped-too-early",
+                        "reported-stopped-too-early",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "PostgreSQL counts as stopped when it was told to",
-                        cluster -> cluster.nodes().forEach(n -> n.postgres().looksStoppedTooEarly = true)),
+                        "PostgreSQL counts as stopped as soon as its shutdown is requested",
+                        cluster -> cluster.nodes().forEach(n -> n.postgres().reportedStoppedTooEarly = true)),
                 Mutant.ports(
-                        "divergence-overlooked",
+                        "divergence-ignored",
                         Invariant.CONVERGES,
-                        "every WAL is taken for the leader's",
+                        "WAL that has diverged from the leader's is never detected",
                         (node, p) -> Wrappers.changing(p, "compareWith", (real, args, call) -> Divergence.NONE)),
                 Mutant.ports(
-                        "forgets-the-order",
+                        "forgets-pending-promotion",
                         Invariant.ONE_PRIMARY,
-                        "a restarted agent does not know that PostgreSQL was asked to promote",
+                        "a restarted agent does not detect a pending promotion",
                         (node, p) -> Wrappers.changing(p, "isPromotionRequested", (real, args, call) -> false)),
                 Mutant.ports(
-                        "pause-overlooked",
-                        Invariant.PAUSE_PROMOTES_NOBODY,
-                        "the agents do not see the pause",
+                        "pause-ignored",
+                        Invariant.NO_PROMOTION_IN_PAUSE,
+                        "the agents ignore maintenance mode",
                         (node, p) -> Wrappers.showing(p, configured("\"pause\":true", "\"pause\":false"))),
                 Mutant.ports(
-                        "believes-a-wiped-store",
+                        "dcs-wipe-undetected",
                         Invariant.ONE_PRIMARY,
-                        "a store that has lost its data is taken for one in which nobody leads",
+                        "a DCS that has lost its data is treated as a cluster without a leader",
                         (node, p) -> Wrappers.showing(p, Mutants::neverWiped)),
                 Mutant.ports(
-                        "silence-taken-for-death",
+                        "unreachable-primary-assumed-down",
                         Invariant.ONE_PRIMARY,
-                        "where the leader key is gone, nobody minds the record of a primary that does not answer",
-                        (node, p) -> Wrappers.showing(p, Mutants::withoutRecords)),
+                        "when the leader key is missing, the member key of an unreachable primary is ignored",
+                        (node, p) -> Wrappers.showing(p, Mutants::withoutMemberLeases)),
                 Mutant.ports(
                         "removes-instead-of-rewinding",
                         Invariant.DATA_KEPT,
-                        "a diverged folder is removed unasked",
+                        "a diverged data directory is removed although the configuration says to rewind it",
                         (node, p) -> Wrappers.changing(p, "rewindFrom", (real, args, call) -> {
                             real.removeData();
                             return null;
@@ -287,7 +285,7 @@ final class Mutants {
     private static List<Mutant> plain() {
         return List.of(
                 Mutant.ports(
-                        "stops-at-once",
+                        "always-immediate-shutdown",
                         Invariant.CLEAN_HANDOVER,
                         "PostgreSQL is always stopped without a checkpoint, and the standbys miss the last records",
                         (node, p) -> Wrappers.changing(p, "stop", (real, args, call) -> {
@@ -295,17 +293,17 @@ final class Mutants {
                             return null;
                         })),
                 Mutant.ports(
-                        "timeline-number-given-twice",
-                        Invariant.TIMELINE_ONCE,
-                        "PostgreSQL takes the next timeline it does not know, whatever the store says",
+                        "timeline-number-reused",
+                        Invariant.UNIQUE_TIMELINE,
+                        "a promotion uses the next locally unused timeline number, ignoring those in the DCS",
                         (node, p) -> Wrappers.changing(p, "promote", (real, args, call) -> {
                             real.promote(new Timeline(1), (Duration) args[1]);
                             return null;
                         })),
                 new Mutant(
-                        "lag-overlooked",
+                        "maximum-lag-ignored",
                         Invariant.LOSS_IS_BOUNDED,
-                        "the agents take maximum_lag_on_failover for a terabyte",
+                        "the agents read maximum_lag_on_failover as more than a terabyte",
                         (node, p) -> Wrappers.showing(
                                 p, configured("\"maximum_lag_on_failover\":", "\"maximum_lag_on_failover\":1000000")),
                         Mutants::leavesItsStandbysBehind,
@@ -313,17 +311,17 @@ final class Mutants {
                 Mutant.ports(
                         "a-task-throws",
                         Invariant.NO_ERROR_IS_LOGGED,
-                        "the checkpoint after a promotion ends with an exception that no task may throw",
+                        "the checkpoint after a promotion throws an unexpected exception",
                         (node, p) -> Wrappers.changing(p, "checkpoint", (real, args, call) -> {
-                            throw new IllegalStateException("a mutant's");
+                            throw new IllegalStateException("thrown by a mutant");
                         })),
                 Mutant.ports(
-                        "a-pass-throws",
+                        "an-ha-cycle-throws",
                         Invariant.NOTHING_IS_THROWN,
-                        "a port throws what it may not, out of the agent's loop",
+                        "the PostgreSQL adapter throws an unexpected exception in the HA cycle",
                         (node, p) -> Wrappers.changing(p, "observe", (real, args, call) -> {
                             if (node.postgres().isReplica()) {
-                                throw new IllegalArgumentException("a mutant's");
+                                throw new IllegalArgumentException("thrown by a mutant");
                             }
                             return call.call();
                         })));
@@ -358,14 +356,14 @@ final class Mutants {
     private static List<Mutant> scripts() {
         return List.of(
                 Mutant.ports(
-                        "promotes-unasked",
-                        Invariant.USERS_ALLOW,
-                        "the users' pre_promote is taken to allow everything",
+                        "pre-promote-skipped",
+                        Invariant.PRE_PROMOTE_RESPECTED,
+                        "the pre_promote script is not run",
                         (node, p) -> Wrappers.with(p, Scripts.NONE)),
                 Mutant.ports(
                         "waits-for-before-stop",
                         Invariant.AGENT_BEFORE_GUARD,
-                        "before_stop holds up a stop that the end of the lease asks for",
+                        "before_stop delays the shutdown even when the lease is about to expire",
                         (node, p) -> Wrappers.with(p, new Wrappers.NeverAbortedScripts(p.scripts()))));
     }
 
@@ -408,7 +406,7 @@ final class Mutants {
     /**
      * Removes the lease from the member keys that the agent reads, so that it cannot determine which members are alive.
      */
-    private static void withoutRecords(Map<String, Entry> all) {
+    private static void withoutMemberLeases(Map<String, Entry> all) {
         all.replaceAll((key, entry) -> key.startsWith(SimCluster.BASE + "/members/")
                 ? new Entry(entry.value(), entry.version(), Optional.empty())
                 : entry);

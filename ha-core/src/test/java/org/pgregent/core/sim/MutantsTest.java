@@ -33,7 +33,8 @@ class MutantsTest {
     Stream<DynamicTest> everyMutantIsDetected() {
         return Mutants.all().stream()
                 .filter(mutant -> !SyncScenariosTest.covers(mutant))
-                .map(mutant -> DynamicTest.dynamicTest(mutant.name() + ": " + mutant.mistake(), () -> find(mutant)));
+                .map(mutant ->
+                        DynamicTest.dynamicTest(mutant.name() + ": " + mutant.description(), () -> find(mutant)));
     }
 
     /** Returns the synchronous and failsafe settings under which this deliberate bug has an effect. */
@@ -41,7 +42,7 @@ class MutantsTest {
         return switch (mutant.name()) {
             case "sync-map" -> "synchronous,failsafe";
             case "sync-members" -> "on,no-failsafe";
-            case "sync-votes", "sync-outsider", "sync-abstains-for-ever" -> "quorum,no-failsafe";
+            case "sync-votes", "sync-outsider", "sync-no-primary-conninfo" -> "quorum,no-failsafe";
             case "sync-never-empty", "sync-gate-restart", "sync-gate-promotion", "sync-new-line" ->
                 "strict,no-failsafe";
             default ->
@@ -67,11 +68,11 @@ class MutantsTest {
         Set<Fault> faults = hints.stream().skip(1).map(Fault::valueOf).collect(Collectors.toSet());
         // A missing primary is reported only after a period without faults, so inject faults less often for bugs that
         // prevent an election.
-        boolean needsPeace =
+        boolean needsQuietPeriods =
                 Set.of(Invariant.LEADER_IN_TIME, Invariant.SYNC_ELECTS).contains(mutant.invariant());
         return faults.isEmpty()
                 ? simulation
-                : simulation.nodes(3).focusedOn(faults, Duration.ofSeconds(needsPeace ? 120 : 10));
+                : simulation.nodes(3).focusedOn(faults, Duration.ofSeconds(needsQuietPeriods ? 120 : 10));
     }
 
     private static void find(Mutant mutant) throws IOException {
@@ -85,11 +86,11 @@ class MutantsTest {
                         .ifPresent(others::add));
         assertThat(found)
                 .as(
-                        "%s is not found by %s in %d seeds, but by %s",
+                        "%s did not violate %s in %d seeds; it violated %s",
                         mutant.name(), mutant.invariant(), SEEDS_MAX, others)
                 .isPresent();
         System.out.printf(
-                "%-32s found by %s in seed %d%n",
+                "%-33s detected by %s in seed %d%n",
                 mutant.name(), mutant.invariant(), found.get().seed());
     }
 
@@ -106,7 +107,7 @@ class MutantsTest {
             }
         }
         assertThat(Mutants.all().stream().map(Mutant::invariant).collect(Collectors.toSet()))
-                .as("an invariant that no mistake breaks may be one that cannot fail")
+                .as("invariants that a mutant violates; the check of any other invariant is untested")
                 .isEqualTo(invariants);
     }
 

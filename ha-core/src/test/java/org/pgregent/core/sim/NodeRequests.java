@@ -31,31 +31,33 @@ final class NodeRequests {
         return reinits;
     }
 
-    void submitRandom(SimNode node, SplittableRandom chance) {
+    void submitRandom(SimNode node, SplittableRandom random) {
         boolean scripts = cluster.setup().faults().contains(Fault.SCRIPTS);
-        switch (chance.nextInt(scripts ? 4 : 6)) {
+        switch (random.nextInt(scripts ? 4 : 6)) {
             case 0 -> submit(node, new NodeRequest.Restart(new RestartRequest(Map.of("role", "replica"))));
             case 1 -> {
                 // If the restart times out, the cluster fails over and may lose the last writes. So request a long
                 // restart timeout in runs that must not lose any write.
-                int least = cluster.setup().hasOnlyHarmlessFaults() ? 60 : 1;
-                submit(node, new NodeRequest.Restart(new RestartRequest(Map.of("timeout", least + chance.nextInt(5)))));
+                int minTimeout = cluster.setup().hasOnlyHarmlessFaults() ? 60 : 1;
+                submit(
+                        node,
+                        new NodeRequest.Restart(new RestartRequest(Map.of("timeout", minTimeout + random.nextInt(5)))));
             }
             case 2 -> {
-                long in = chance.nextLong(40 * SECOND);
+                long in = random.nextLong(40 * SECOND);
                 String at = node.clock().wall().plusNanos(in).toString();
                 submit(node, new NodeRequest.PlanRestart(at, RestartRequest.ANY));
             }
             case 3 -> {
                 // The reinit request may go to the leader or to all nodes at once; the leader must refuse it.
-                boolean all = chance.nextInt(4) == 0;
-                boolean force = chance.nextBoolean();
-                List<SimNode> whom = all ? cluster.nodes() : List.of(node);
-                whom.forEach(n -> submit(n, new NodeRequest.Reinitialize(force, chance.nextBoolean())));
+                boolean all = random.nextInt(4) == 0;
+                boolean force = random.nextBoolean();
+                List<SimNode> targets = all ? cluster.nodes() : List.of(node);
+                targets.forEach(n -> submit(n, new NodeRequest.Reinitialize(force, random.nextBoolean())));
                 if (scripts) {
                     // Shut down the leader's agent while a before_stop script may still be delaying the reinit, so that
                     // the node loses the leader that it was going to clone.
-                    cluster.scheduler().after(chance.nextLong(SECOND), () -> cluster.primary()
+                    cluster.scheduler().after(random.nextLong(SECOND), () -> cluster.primary()
                             .ifPresent(SimNode::shutDownAgent));
                 }
             }
@@ -64,16 +66,15 @@ final class NodeRequests {
     }
 
     void submit(SimNode node, NodeRequest request) {
-        cluster.trace().add("person", "asks " + node.name() + ": " + request);
+        cluster.trace().add("operator", "sends a request to " + node.name() + ": " + request);
         cluster.liveness().disturbed();
         if (request instanceof NodeRequest.Reinitialize) {
             reinitRequested.add(node.name());
         }
         node.submit(request, answer -> {
-            cluster.trace().add("person", node.name() + " says: " + answer.text());
+            cluster.trace().add("operator", node.name() + " responds: " + answer.text());
             if (answer.done() && request instanceof NodeRequest.Reinitialize) {
-                // Allow the removal of the data directory again: an earlier reinit may have consumed the entry in
-                // reinitRequested
+                // Allow the removal of the data directory again: an earlier reinit may have consumed the permission
                 // while this request was queued.
                 reinitRequested.add(node.name());
             }
@@ -83,8 +84,8 @@ final class NodeRequests {
 
     /** Returns whether an operator requested the removal of this node's data directory, and consumes that request. */
     boolean consumeReinitRequest(SimNode node) {
-        boolean asked = reinitRequested.remove(node.name());
-        reinits += asked ? 1 : 0;
-        return asked;
+        boolean requested = reinitRequested.remove(node.name());
+        reinits += requested ? 1 : 0;
+        return requested;
     }
 }

@@ -90,7 +90,10 @@ final class Operator {
                     && !pg.isAlive()
                     && pg.systemId.isPresent()
                     && !pg.systemId.equals(cluster.ledger().clusterId())) {
-                cluster.trace().add("person", "empties the folder of " + node.name() + ", which belongs to no cluster");
+                cluster.trace()
+                        .add(
+                                "operator",
+                                "empties the data directory of " + node.name() + ", which belongs to another cluster");
                 pg.emptied();
             }
         }
@@ -99,7 +102,7 @@ final class Operator {
     void set(String key, Object value) {
         if (edit(all -> all.putPOJO(key, value))) {
             cluster.liveness().disturbed();
-            cluster.trace().add("person", key + ": " + value);
+            cluster.trace().add("operator", "sets " + key + " to " + value);
         }
     }
 
@@ -115,14 +118,14 @@ final class Operator {
         boolean written = edit(all -> all.put("ttl", seconds));
         if (written) {
             longestTtl = Math.max(longestTtl, seconds);
-            cluster.trace().add("person", "changes ttl to " + seconds + " s");
+            cluster.trace().add("operator", "changes ttl to " + seconds + " s");
         }
         return written;
     }
 
     void failsafeMode(boolean on) {
         if (edit(all -> all.put("failsafe_mode", on))) {
-            cluster.trace().add("person", "failsafe_mode: " + on);
+            cluster.trace().add("operator", "sets failsafe_mode to " + on);
         }
     }
 
@@ -135,7 +138,7 @@ final class Operator {
             }
         });
         if (written) {
-            cluster.trace().add("person", "a permanent logical slot: " + on);
+            cluster.trace().add("operator", (on ? "adds" : "removes") + " a permanent logical slot");
             unsupportedFeatureEnabled = on;
         }
         return written;
@@ -170,13 +173,13 @@ final class Operator {
     private boolean write(boolean pause) {
         if (!edit(all -> all.put("pause", pause))) {
             if (!pause) {
-                throw new IllegalStateException("cannot resume: the store is not there");
+                throw new IllegalStateException("cannot resume the cluster: the DCS is unavailable");
             }
             return false;
         }
         paused = pause;
         changedAt = cluster.scheduler().now();
-        cluster.trace().add("person", pause ? "pauses the cluster" : "resumes the cluster");
+        cluster.trace().add("operator", pause ? "pauses the cluster" : "resumes the cluster");
         return true;
     }
 
@@ -191,7 +194,7 @@ final class Operator {
             cluster.dcs().operatorWrites(CONFIG, JSON.writeValueAsString(all));
             return true;
         } catch (JsonProcessingException broken) {
-            throw new IllegalStateException("the configuration in the store is not JSON: " + config.get(), broken);
+            throw new IllegalStateException("the /config key is not JSON: " + config.get(), broken);
         }
     }
 }

@@ -11,15 +11,15 @@ final class OperatorMistakes {
     private static final long SECOND = 1_000_000_000L;
 
     private final SimCluster cluster;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private long wipedAt = Long.MIN_VALUE / 2;
-    private int keyDeletedUnder = -1;
+    private int leaderCountAtKeyDeletion = -1;
     private final Map<String, Long> leaderKeyLostAt = new HashMap<>();
     private boolean replacedDataDirectory;
 
-    OperatorMistakes(SimCluster cluster, SplittableRandom chance) {
+    OperatorMistakes(SimCluster cluster, SplittableRandom random) {
         this.cluster = cluster;
-        this.chance = chance;
+        this.random = random;
     }
 
     boolean wipedSince(long nanos) {
@@ -28,7 +28,7 @@ final class OperatorMistakes {
 
     /** Returns whether an operator deleted the leader key and no node has acquired it since. */
     boolean keyIsFree() {
-        return cluster.ledger().leaderCount() == keyDeletedUnder;
+        return cluster.ledger().leaderCount() == leaderCountAtKeyDeletion;
     }
 
     /**
@@ -70,7 +70,7 @@ final class OperatorMistakes {
                 .map(SimNode::postgres)
                 .allMatch(pg -> pg.recordedCluster.isPresent() || pg.dataDir != DataDir.EMPTY);
         if (cluster.ledger().hadLeader() && dataIsThere && !cluster.operator().isPaused()) {
-            cluster.trace().add("store", "FAULT all its data is gone");
+            cluster.trace().add("dcs", "FAULT all data is lost");
             recordLeaderKeyLoss();
             cluster.failsafe().beforeDcsWipe();
             cluster.dcs().wipe();
@@ -90,9 +90,9 @@ final class OperatorMistakes {
                         || cluster.node(leader.node()).postgres().promoting)
                 .isPresent();
         if (guarded) {
-            cluster.trace().add("store", "FAULT the leader key is deleted by hand");
+            cluster.trace().add("dcs", "FAULT an operator deletes the leader key");
             recordLeaderKeyLoss();
-            keyDeletedUnder = cluster.ledger().leaderCount();
+            leaderCountAtKeyDeletion = cluster.ledger().leaderCount();
             cluster.dcs().operatorDeletesLeaderKey();
         }
     }
@@ -120,9 +120,10 @@ final class OperatorMistakes {
                 && !cluster.operator().isPaused()) {
             replacedDataDirectory = true;
             node.crashMachine();
-            cluster.trace().add("person", "puts a PostgreSQL of its own into the data folder of " + node.name());
+            cluster.trace()
+                    .add("operator", "runs initdb for an unrelated cluster in the data directory of " + node.name());
             node.postgres().initialized(cluster.newSystemId());
-            cluster.scheduler().after(chance.nextLong(10 * SECOND), node::startAgent);
+            cluster.scheduler().after(random.nextLong(10 * SECOND), node::startAgent);
         }
     }
 }

@@ -47,7 +47,7 @@ final class PgServer {
     boolean servesWhileStopping;
 
     /** Enables a deliberate bug: PostgreSQL is reported as stopped as soon as the shutdown was requested. */
-    boolean looksStoppedTooEarly;
+    boolean reportedStoppedTooEarly;
 
     boolean promoting;
     long postmaster;
@@ -64,7 +64,7 @@ final class PgServer {
     long unreadableUntil;
 
     /** The time until which PostgreSQL does not answer the agent's queries. */
-    long silentUntil;
+    long unresponsiveUntil;
 
     /** The minimum duration of the next crash recovery. An interrupted recovery starts from the beginning. */
     long recoveryNanos;
@@ -117,7 +117,7 @@ final class PgServer {
     final TreeMap<String, Long> slots = new TreeMap<>();
 
     final TreeMap<String, Long> connected = new TreeMap<>();
-    Runnable exitHint = () -> {};
+    Runnable exitListener = () -> {};
     private long checkpointTimeline;
     private boolean cleanShutdown;
     private long epoch;
@@ -146,28 +146,28 @@ final class PgServer {
      * of those cases the standby reaches that WAL record within 20 s and pauses replay until PostgreSQL is restarted.
      * Otherwise it reaches the record only during a promotion.
      */
-    void getsTooFewConnections(SplittableRandom chance) {
-        hasTooFewConnections = chance.nextBoolean();
-        boolean isReplayed = chance.nextBoolean();
-        scheduler.after(1 + chance.nextLong(20_000 * MILLI), () -> {
+    void getsTooFewConnections(SplittableRandom random) {
+        hasTooFewConnections = random.nextBoolean();
+        boolean isReplayed = random.nextBoolean();
+        scheduler.after(1 + random.nextLong(20_000 * MILLI), () -> {
             replayPaused = isReplayed && hasTooFewConnections && isReplica();
         });
     }
 
-    boolean isSilent() {
-        return hasDeadDisk || silentUntil > scheduler.now() || rejectsUntil > scheduler.now();
+    boolean isUnresponsive() {
+        return hasDeadDisk || unresponsiveUntil > scheduler.now() || rejectsUntil > scheduler.now();
     }
 
     boolean rejectsAgent() {
         return state == State.RUNNING
                 && !hasDeadDisk
-                && silentUntil <= scheduler.now()
+                && unresponsiveUntil <= scheduler.now()
                 && rejectsUntil > scheduler.now();
     }
 
     /** Returns whether the agent can query the role, timeline and WAL position. */
     boolean reportsPosition() {
-        return state == State.RUNNING && (!isSilent() || rejectsAgent() && admitsReplication);
+        return state == State.RUNNING && (!isUnresponsive() || rejectsAgent() && admitsReplication);
     }
 
     /** Records that a standby has confirmed all WAL up to {@code lsn}. */
@@ -293,7 +293,7 @@ final class PgServer {
         replayPaused = false;
         postmaster++;
         startedAt = scheduler.now();
-        long took = 200 * MILLI + cluster.chance().nextLong((crashed ? 4000 : 1200) * MILLI);
+        long took = 200 * MILLI + cluster.random().nextLong((crashed ? 4000 : 1200) * MILLI);
         recoveryNanos = crashed ? recoveryNanos : 0;
         later(took, () -> recover(asPrimary));
         cluster.trace().add(node.name(), "postgres: starting as " + (asPrimary ? "primary" : "standby") + " at " + wal);
@@ -365,15 +365,15 @@ final class PgServer {
         // Simulate a slow promotion: a standby that is far behind first replays all WAL, which may take minutes and
         // cannot be interrupted. A third of the slow promotions make no replay progress at all.
         boolean slowly = slowPromoteUntil > scheduler.now();
-        replayStalled = hangs || slowly && cluster.chance().nextInt(3) == 0;
-        long slow = Math.max(backlogNanos, slowly ? cluster.chance().nextLong(120_000 * MILLI) : 0);
-        cluster.trace().add(node.name(), "postgres: promotion asked for at " + wal);
+        replayStalled = hangs || slowly && cluster.random().nextInt(3) == 0;
+        long slow = Math.max(backlogNanos, slowly ? cluster.random().nextLong(120_000 * MILLI) : 0);
+        cluster.trace().add(node.name(), "postgres: promotion requested at " + wal);
         cluster.ledger().promotionRequested(node, Math.max(next, nextTimeline()));
         cluster.faults().callFaults().promotionBegins(node, slow);
         if (slow > 0) {
-            cluster.liveness().troubledUntil(scheduler.now() + slow);
+            cluster.liveness().suspendUntil(scheduler.now() + slow);
         }
-        later(100 * MILLI + cluster.chance().nextLong(1500 * MILLI) + slow, () -> {
+        later(100 * MILLI + cluster.random().nextLong(1500 * MILLI) + slow, () -> {
             promoting = false;
             if (diskFull()) {
                 kill("PANIC: no space left on device");
@@ -389,7 +389,7 @@ final class PgServer {
             wal = new Point(cluster.newBranch(timelineSeen, wal.branch(), wal.lsn()), wal.lsn() + RECORD_BYTES);
             becamePrimary("promoted");
             long now = postmaster;
-            scheduler.after(cluster.chance().nextLong(20_000 * MILLI), () -> {
+            scheduler.after(cluster.random().nextLong(20_000 * MILLI), () -> {
                 if (postmaster == now && role.equals(Optional.of(Role.PRIMARY))) {
                     checkpointed();
                 }
@@ -414,24 +414,22 @@ final class PgServer {
         epoch++;
         promoting = false;
         long took = slow
-                ? cluster.chance().nextLong(40_000 * MILLI)
+                ? cluster.random().nextLong(40_000 * MILLI)
                 : fast
-                        ? 30 * MILLI + cluster.chance().nextLong(700 * MILLI)
-                        : 10 * MILLI + cluster.chance().nextLong(150 * MILLI);
+                        ? 30 * MILLI + cluster.random().nextLong(700 * MILLI)
+                        : 10 * MILLI + cluster.random().nextLong(150 * MILLI);
         cluster.trace()
-                .add(
-                        node.name(),
-                        "postgres: stopping" + (fast ? "" : " at once") + (slow ? ", and does not hurry" : ""));
+                .add(node.name(), "postgres: stopping" + (fast ? "" : " in immediate mode") + (slow ? ", slowly" : ""));
         if (slow) {
-            cluster.liveness().troubledUntil(scheduler.now() + took);
+            cluster.liveness().suspendUntil(scheduler.now() + took);
         }
         boolean archives = fast
                 && wasRunning
                 && role.equals(Optional.of(Role.PRIMARY))
-                && cluster.chance().nextInt(4) == 0
+                && cluster.random().nextInt(4) == 0
                 && !archiverIsIdle;
         boolean clean = fast && wasRunning && checkpointsFailUntil <= scheduler.now();
-        later(took, archives && clean ? this::archive : () -> ended(clean, "stopped"));
+        later(took, archives && clean ? this::archive : () -> exited(clean, "stopped"));
     }
 
     /**
@@ -442,16 +440,16 @@ final class PgServer {
         servesWhileStopping = false;
         writeShutdownCheckpoint();
         cluster.trace().add(node.name(), "postgres: shut down at " + wal + ", but still archiving");
-        long archiving = cluster.chance().nextLong(10_000 * MILLI);
-        cluster.liveness().troubledUntil(scheduler.now() + archiving);
-        later(archiving, () -> ended(false, "archived all"));
+        long archiving = cluster.random().nextLong(10_000 * MILLI);
+        cluster.liveness().suspendUntil(scheduler.now() + archiving);
+        later(archiving, () -> exited(false, "archiving finished"));
     }
 
     /** Terminates PostgreSQL immediately, as SIGKILL, a crash or a power failure does. */
-    void kill(String why) {
+    void kill(String reason) {
         killedOnDeadDisk = hasDeadDisk;
         if (isAlive() && !hasDeadDisk) {
-            ended(false, why);
+            exited(false, reason);
         }
     }
 
@@ -459,15 +457,15 @@ final class PgServer {
     void diskIsBack() {
         hasDeadDisk = false;
         if (killedOnDeadDisk) {
-            kill("it was killed while its disk was dead");
+            kill("killed while its disk was hung");
         }
     }
 
-    private void ended(boolean clean, String why) {
+    private void exited(boolean clean, String reason) {
         if (clean) {
             writeShutdownCheckpoint();
         }
-        cluster.trace().add(node.name(), "postgres: ended (" + why + ") at " + wal);
+        cluster.trace().add(node.name(), "postgres: exited (" + reason + ") at " + wal);
         state = State.STOPPED;
         role = Optional.empty();
         streaming = false;
@@ -475,7 +473,7 @@ final class PgServer {
         promoting = false;
         connected.clear();
         epoch++;
-        node.postmasterEnded(exitHint);
+        node.postmasterExited(exitListener);
     }
 
     /**

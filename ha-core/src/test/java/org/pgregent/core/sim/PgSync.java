@@ -30,7 +30,7 @@ final class PgSync {
     private record Former(StandbyNames names, long until) {}
 
     private final SimNode node;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private final List<Former> former = new ArrayList<>();
     private final TreeMap<String, Integer> pids = new TreeMap<>();
     private final TreeMap<String, Reply> replies = new TreeMap<>();
@@ -56,7 +56,7 @@ final class PgSync {
     Optional<String> foreign = Optional.empty();
 
     /** The time at which the agent last terminated a non-member's replication connection, by application_name. */
-    final TreeMap<String, Long> foreignEndedAt = new TreeMap<>();
+    final TreeMap<String, Long> foreignTerminatedAt = new TreeMap<>();
 
     /** The time until which this standby is slow: it writes the WAL that it receives but flushes little of it. */
     long slowUntil;
@@ -79,9 +79,9 @@ final class PgSync {
 
     PgSync(SimNode node) {
         this.node = node;
-        this.chance = new SplittableRandom(node.cluster().setup().seed() * 59 + node.index());
+        this.random = new SplittableRandom(node.cluster().setup().seed() * 59 + node.index());
         this.restoresSlowly = new SplittableRandom(node.cluster().setup().seed() * 71).nextBoolean();
-        this.seesResets = chance.nextBoolean();
+        this.seesResets = random.nextBoolean();
     }
 
     private long now() {
@@ -104,8 +104,8 @@ final class PgSync {
         replies.clear();
         foreign = Optional.empty();
         clientsHeld = primary && settings.isStrict();
-        boolean replays = !primary && settings.synchronous().isPresent() && chance.nextBoolean();
-        replaysUntil = replays ? now() + chance.nextLong(node.cluster().faults().isOn() ? 40_000 * MILLI : MILLI) : 0;
+        boolean replays = !primary && settings.synchronous().isPresent() && random.nextBoolean();
+        replaysUntil = replays ? now() + random.nextLong(node.cluster().faults().isOn() ? 40_000 * MILLI : MILLI) : 0;
         if (replays) {
             node.cluster().scheduler().at(replaysUntil, () -> {
                 if (replaysUntil != 0) {
@@ -117,7 +117,7 @@ final class PgSync {
 
     void reload() {
         if (!shown.equals(inFile)) {
-            former.add(new Former(shown, now() + chance.nextLong((chance.nextInt(6) == 0 ? 4000 : 200) * MILLI)));
+            former.add(new Former(shown, now() + random.nextLong((random.nextInt(6) == 0 ? 4000 : 200) * MILLI)));
             shown = inFile;
         }
     }
@@ -139,11 +139,11 @@ final class PgSync {
      */
     long acknowledged() {
         former.removeIf(old -> old.until() <= now());
-        long most = acknowledged(shown);
+        long highest = acknowledged(shown);
         for (Former old : former) {
-            most = Math.max(most, acknowledged(old.names()));
+            highest = Math.max(highest, acknowledged(old.names()));
         }
-        return most;
+        return highest;
     }
 
     private long acknowledged(StandbyNames names) {
@@ -167,15 +167,15 @@ final class PgSync {
     Branch.Point flushes(Branch.Point offered, boolean streamed) {
         if (node.cluster().syncGuarantee().isActive()
                 && node.cluster().faults().isOn()
-                && chance.nextInt(streamed ? 100 : 3) == 0) {
-            slowUntil = now() + chance.nextLong(10_000 * MILLI);
+                && random.nextInt(streamed ? 100 : 3) == 0) {
+            slowUntil = now() + random.nextLong(10_000 * MILLI);
         }
         replaysUntil = 0;
         triedToStream = true;
         if (slowUntil <= now()) {
             return offered;
         }
-        long more = chance.nextInt(3) == 0 ? node.cluster().setup().commitBytes() : 0;
+        long more = random.nextInt(3) == 0 ? node.cluster().setup().commitBytes() : 0;
         return offered.backTo(Math.min(offered.lsn(), node.postgres().wal.lsn() + more));
     }
 
@@ -219,7 +219,7 @@ final class PgSync {
     }
 
     void terminateSenders(List<Integer> senders) {
-        foreign.ifPresent(name -> foreignEndedAt.put(name, now()));
+        foreign.ifPresent(name -> foreignTerminatedAt.put(name, now()));
         foreign = foreign.filter(name -> !senders.contains(FOREIGN_PID));
     }
 

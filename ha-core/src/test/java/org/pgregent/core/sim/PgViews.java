@@ -28,9 +28,9 @@ final class PgViews {
     static PostgresView of(SimNode node, Optional<String> configuration) {
         PgServer pg = node.postgres();
         boolean running = pg.state == State.RUNNING;
-        boolean answers = running && !pg.isSilent();
+        boolean answers = running && !pg.isUnresponsive();
         Optional<Role> role = pg.reportsPosition() ? pg.role : Optional.empty();
-        boolean seen = pg.isAlive() && !(pg.looksStoppedTooEarly && pg.state == State.STOPPING);
+        boolean seen = pg.isAlive() && !(pg.reportedStoppedTooEarly && pg.state == State.STOPPING);
         Process process = running ? Process.RUNNING : seen ? Process.STARTING : Process.STOPPED;
         return new PostgresView(
                 pg.isUnreadable() ? DataDir.INACCESSIBLE : pg.dataDir,
@@ -55,7 +55,7 @@ final class PgViews {
                 answers ? Optional.of(SimClock.EPOCH.plusNanos(pg.startedAt)) : Optional.empty(),
                 OptionalInt.of(150_008),
                 pg.sync.view(answers),
-                running && !answers ? Optional.of("PostgreSQL does not answer") : Optional.empty());
+                running && !answers ? Optional.of("PostgreSQL does not respond") : Optional.empty());
     }
 
     private static Wal wal(PgServer pg) {

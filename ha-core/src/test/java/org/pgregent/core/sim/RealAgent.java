@@ -39,8 +39,8 @@ class RealAgent implements SimAgent {
     }
 
     @Override
-    public void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {
-        agent.requests().submit(order, asker);
+    public void submit(NodeRequest request, Consumer<PendingRequests.Answer> onAnswer) {
+        agent.requests().submit(request, onAnswer);
     }
 
     @Override
@@ -53,7 +53,7 @@ class RealAgent implements SimAgent {
     public boolean handsOver() {
         return agent.statusBoard()
                 .last()
-                .map(pass -> pass.decision().action() instanceof Action.HandOver)
+                .map(cycle -> cycle.decision().action() instanceof Action.ReleaseAtPosition)
                 .orElse(false);
     }
 
@@ -61,11 +61,11 @@ class RealAgent implements SimAgent {
     public boolean shutsDownWithSuccessor() {
         return agent.statusBoard()
                 .last()
-                .map(pass -> pass.node().shutdownRequested()
-                        && pass.cluster().members().stream()
-                                .anyMatch(m -> !m.name().equals(pass.node().name())
-                                        && pass.cluster()
-                                                .bindingSync(pass.settings())
+                .map(cycle -> cycle.node().shutdownRequested()
+                        && cycle.cluster().members().stream()
+                                .anyMatch(m -> !m.name().equals(cycle.node().name())
+                                        && cycle.cluster()
+                                                .bindingSync(cycle.settings())
                                                 .map(sync -> sync.isMember(m.name()))
                                                 .orElse(true)
                                         && !m.tags().noFailover()))
@@ -74,17 +74,17 @@ class RealAgent implements SimAgent {
 
     @Override
     public Optional<Action> voluntaryAction() {
-        return agent.statusBoard().last().filter(RealAgent::isVoluntary).map(pass -> pass.decision()
+        return agent.statusBoard().last().filter(RealAgent::isVoluntary).map(cycle -> cycle.decision()
                 .action());
     }
 
-    private static boolean isVoluntary(StatusBoard.Cycle pass) {
+    private static boolean isVoluntary(StatusBoard.Cycle cycle) {
         Situation s = new Situation(
-                pass.cluster(),
-                pass.node(),
-                pass.settings(),
-                new Now(pass.atNanos(), pass.wall(), 0),
-                pass.decision().memory());
+                cycle.cluster(),
+                cycle.node(),
+                cycle.settings(),
+                new Now(cycle.atNanos(), cycle.wall(), 0),
+                cycle.decision().memory());
         boolean requested = s.node().shutdownRequested()
                 || s.request().isPresent()
                 || s.memory().handover().progress().isPresent()
@@ -102,25 +102,28 @@ class RealAgent implements SimAgent {
 
     @Override
     public Optional<String> rule() {
-        return agent.statusBoard().last().map(pass -> pass.decision().rule());
+        return agent.statusBoard().last().map(cycle -> cycle.decision().rule());
     }
 
     @Override
     public String action() {
         return agent.statusBoard()
                 .last()
-                .map(pass -> pass.decision().action().toString())
+                .map(cycle -> cycle.decision().action().toString())
                 .orElse("");
     }
 
     @Override
     public String reason() {
-        return agent.statusBoard().last().map(pass -> pass.decision().because()).orElse("");
+        return agent.statusBoard()
+                .last()
+                .map(cycle -> cycle.decision().because())
+                .orElse("");
     }
 
     @Override
     public Optional<Duration> accept(Failsafe.Call call) {
-        return Optional.of(agent.acceptances().accept(call.name(), call.slots()))
+        return Optional.of(agent.failsafeResponder().accept(call.name(), call.slots()))
                 .filter(answer -> answer.outcome() == FailsafeResponder.Outcome.ACCEPTED)
                 .map(FailsafeResponder.Answer::binds);
     }
@@ -129,7 +132,7 @@ class RealAgent implements SimAgent {
     public boolean isOutsideFailsafe() {
         return agent.statusBoard()
                 .last()
-                .map(pass -> pass.failsafeBars(pass.node().name()))
+                .map(cycle -> cycle.failsafeBars(cycle.node().name()))
                 .orElse(false);
     }
 }

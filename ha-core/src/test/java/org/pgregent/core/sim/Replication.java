@@ -59,7 +59,7 @@ final class Replication {
 
     private void pull(SimNode node) {
         PgServer standby = node.postgres();
-        boolean was = standby.streaming;
+        boolean wasStreaming = standby.streaming;
         standby.streaming = false;
         if (standby.takesWal() && node.tags().noStream() && standby.upstream.isEmpty()) {
             readArchive(node);
@@ -70,7 +70,7 @@ final class Replication {
         }
         SimNode source = cluster.node(standby.upstream.get().host());
         PgServer upstream = source.postgres();
-        boolean sends = upstream.state == State.RUNNING || was && upstream.sendsRemainingWal();
+        boolean sends = upstream.state == State.RUNNING || wasStreaming && upstream.sendsRemainingWal();
         if (!sends
                 || source == node
                 || source.isFrozenForLong()
@@ -79,19 +79,19 @@ final class Replication {
             return;
         }
         if (!standby.wal.isPrefixOf(upstream.wal)) {
-            if (was) {
+            if (wasStreaming) {
                 cluster.trace()
                         .add(
                                 node.name(),
-                                "postgres: its WAL left the upstream's path: " + standby.wal + " is not in "
+                                "postgres: WAL has diverged from the upstream's: " + standby.wal + " is not in "
                                         + upstream.wal);
             }
             return;
         }
         if (node.isFrozen() || source.isFrozen()) {
             // One side is frozen briefly: the connection stays open, but no WAL arrives.
-            standby.streaming = was;
-            if (was) {
+            standby.streaming = wasStreaming;
+            if (wasStreaming) {
                 upstream.confirmed(node.name(), standby.wal.lsn());
             }
             return;
@@ -100,11 +100,11 @@ final class Replication {
             standby.kill("PANIC: no space left on device");
             return;
         }
-        standby.wal = standby.sync.flushes(upstream.wal, was);
+        standby.wal = standby.sync.flushes(upstream.wal, wasStreaming);
         standby.timelineSeen = Math.max(standby.timelineSeen, upstream.timelineSeen);
         standby.streaming = true;
         upstream.confirmed(node.name(), standby.wal.lsn());
-        if (!was) {
+        if (!wasStreaming) {
             upstream.sync.connects(node.name());
             cluster.trace().add(node.name(), "postgres: streams from " + source.name() + " at " + standby.wal);
         }

@@ -40,30 +40,30 @@ final class RuleMutants {
     private static List<Mutant> rules() {
         return List.of(
                 Mutant.agent(
-                        "stops-a-primary-that-rejects-it",
+                        "stops-primary-on-auth-failure",
                         Invariant.LEFT_RUNNING,
-                        "a primary that rejects the agent's login counts as hanging",
+                        "a primary that rejects the agent's credentials counts as hung",
                         (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(noSignsOfLife())))),
                 Mutant.agent(
-                        "steps-down-for-nobody",
+                        "steps-down-without-successor",
                         Invariant.ONLY_FOR_A_SUCCESSOR,
                         "a leader whose PostgreSQL is down does not check how far its successor lags",
                         (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(RuleMutants::noLag)))),
                 Mutant.agent(
-                        "never-stops-by-itself",
+                        "lease-expiry-ignored",
                         Invariant.AGENT_BEFORE_GUARD,
-                        "no rule for a lease that ends",
+                        "the agent does not stop the primary when the lease is about to expire",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local, p, without("the lease has expired or is about to expire: stop the primary")))),
                 Mutant.agent(
-                        "no-last-look",
-                        Invariant.NOT_ON_A_LEASE_THAT_IS_OVER,
-                        "lease and guard are not looked at again right before PostgreSQL becomes writable",
+                        "no-final-lease-check",
+                        Invariant.NOT_WRITABLE_ON_EXPIRING_LEASE,
+                        "the lease and the guard are not checked again just before PostgreSQL becomes writable",
                         (local, p) -> new RealAgent(MutantAgents.withoutTheLastMomentCheck(local, p, RuleBook.RULES))),
                 Mutant.agent(
-                        "hands-over-before-stopping",
-                        Invariant.HANDS_OVER_ALL,
-                        "the key is released while PostgreSQL takes writes",
+                        "releases-key-before-stopping",
+                        Invariant.LOSSLESS_SWITCHOVER,
+                        "the leader key is released while PostgreSQL accepts writes",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
@@ -77,7 +77,7 @@ final class RuleMutants {
                 Mutant.agent(
                         "promotes-without-the-key",
                         Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
-                        "a replica without a leader promotes itself",
+                        "a standby is promoted without acquiring the leader key",
                         (local, p) -> new RealAgent(MutantAgents.withoutTheLastMomentCheck(
                                 local,
                                 p,
@@ -91,7 +91,7 @@ final class RuleMutants {
                 Mutant.agent(
                         "promotes-in-pause",
                         Invariant.ONE_PRIMARY,
-                        "in pause, when the agent of the primary is gone, a replica promotes itself beside that primary",
+                        "in maintenance mode, a standby is promoted although only the primary's agent is down",
                         (local, p) -> new RealAgent(MutantAgents.withoutTheLastMomentCheck(
                                 local,
                                 p,
@@ -104,14 +104,14 @@ final class RuleMutants {
                                                 ? s.start(promotion(s), "promoting")
                                                 : Optional.empty()))))),
                 Mutant.agent(
-                        "promotes-beside-the-record",
+                        "promotes-without-timeline-check",
                         Invariant.TIMELINE_FORWARD,
-                        "what was true when the race was won is not asked again before the promotion",
+                        "the election winner does not check the timeline in the DCS again before its promotion",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
                                 before(Rule.rule(
-                                        "promote whatever the record says",
+                                        "promote regardless of the timeline in the DCS",
                                         s -> s.iLead()
                                                         && s.postgres().isReplica()
                                                         && s.behindTheClusterTimeline()
@@ -122,14 +122,14 @@ final class RuleMutants {
                                                         "promoting")
                                                 : Optional.empty()))))),
                 Mutant.agent(
-                        "leads-from-behind",
+                        "leads-on-an-old-timeline",
                         Invariant.TIMELINE_FORWARD,
-                        "a replica leads though the store knows a later timeline than its own",
+                        "a standby becomes leader although the DCS has recorded a later timeline",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
                                 before(Rule.rule(
-                                        "lead from behind",
+                                        "lead on an old timeline",
                                         s -> s.postgres().isReplica()
                                                         && s.behindTheClusterTimeline()
                                                         && s.leaseHasTime()
@@ -140,23 +140,26 @@ final class RuleMutants {
                 Mutant.agent(
                         "a-rule-throws",
                         Invariant.NOTHING_IS_THROWN,
-                        "a rule cannot make its decision now and then",
+                        "a decision rule sometimes throws an exception",
                         (local, p) -> new RealAgent(MutantAgents.withRules(local, p, before(Rule.rule("throw", s -> {
                             if (s.nobodyLeads() && s.postgres().isReplica()) {
-                                throw new IllegalStateException("a mutant's");
+                                throw new IllegalStateException("thrown by a mutant");
                             }
                             return Optional.empty();
                         }))))),
                 Mutant.agent(
-                        "demotes-in-fair-weather", Invariant.QUIET, "a leader steps back now and then", (local, p) -> {
-                            long[] passes = {0};
+                        "demotes-without-reason",
+                        Invariant.QUIET,
+                        "a healthy leader sometimes stops its primary",
+                        (local, p) -> {
+                            long[] cycles = {0};
                             return new RealAgent(MutantAgents.withRules(
                                     local,
                                     p,
                                     before(Rule.rule(
-                                            "step back",
-                                            s -> s.iLead() && s.postgres().isPrimary() && ++passes[0] % 50 == 0
-                                                    ? s.start(new Action.StopPostgres(false), "stepping back")
+                                            "step down",
+                                            s -> s.iLead() && s.postgres().isPrimary() && ++cycles[0] % 50 == 0
+                                                    ? s.start(new Action.StopPostgres(false), "stepping down")
                                                     : Optional.empty()))));
                         }));
     }
@@ -164,9 +167,9 @@ final class RuleMutants {
     private static List<Mutant> failoverRequests() {
         return List.of(
                 Mutant.agent(
-                        "hands-over-unconfirmed",
-                        Invariant.HANDS_OVER_ALL,
-                        "the key is released before the successor has the shutdown checkpoint",
+                        "switchover-skips-wal-wait",
+                        Invariant.LOSSLESS_SWITCHOVER,
+                        "the leader key is released before the successor has the shutdown checkpoint",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
@@ -179,9 +182,9 @@ final class RuleMutants {
                                                 ? handOver(s)
                                                 : Optional.empty()))))),
                 Mutant.agent(
-                        "hands-over-while-stopping",
-                        Invariant.HANDS_OVER_ALL,
-                        "the key is released as soon as PostgreSQL was told to stop",
+                        "releases-key-while-stopping",
+                        Invariant.LOSSLESS_SWITCHOVER,
+                        "the leader key is released as soon as the shutdown of PostgreSQL is requested",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
@@ -193,14 +196,14 @@ final class RuleMutants {
                                                 ? handOver(s)
                                                 : Optional.empty()))))),
                 Mutant.agent(
-                        "ends-unconfirmed",
-                        Invariant.HANDS_OVER_ALL,
-                        "an ending leader releases the key as soon as PostgreSQL is down",
+                        "shutdown-skips-wal-wait",
+                        Invariant.LOSSLESS_SWITCHOVER,
+                        "an agent that shuts down releases the leader key before a standby has all WAL",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
                                 before(Rule.rule(
-                                        "release at the end",
+                                        "release on shutdown",
                                         s -> s.node().shutdownRequested()
                                                         && s.iLead()
                                                         && !s.paused()
@@ -208,12 +211,12 @@ final class RuleMutants {
                                                         && !s.busy()
                                                 ? s.then(
                                                         new Action.ReleaseLeadership(Optional.empty()),
-                                                        "releasing the leader key at the end")
+                                                        "releasing the leader key on shutdown")
                                                 : Optional.empty()))))),
                 Mutant.agent(
                         "ignores-the-candidate",
-                        Invariant.NAMED_LEADS,
-                        "the race decides, although a person named the next leader",
+                        Invariant.REQUESTED_CANDIDATE_LEADS,
+                        "a normal election decides although an operator requested a candidate",
                         (local, p) -> new RealAgent(
                                 MutantAgents.withRules(
                                         local,
@@ -221,16 +224,16 @@ final class RuleMutants {
                                         without(
                                                 "a switchover or failover was requested: its candidate acquires the leader key")))),
                 new Mutant(
-                        "trusts-orders-in-pause",
+                        "unchecked-failover-in-pause",
                         Invariant.ONE_PRIMARY,
-                        "in pause an order is followed though the former leader may still run",
+                        "in maintenance mode, a failover request is executed although the old primary may still run",
                         Mutant.NONE.ports(),
                         RuleMutants::requestFailoverWhilePrimaryRuns,
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local,
                                 p,
                                 before(Rule.rule(
-                                        "follow orders",
+                                        "execute the request unchecked",
                                         s -> s.paused()
                                                         && s.isRequestedCandidate()
                                                         && s.postgres().isReplica()
@@ -260,27 +263,29 @@ final class RuleMutants {
     private static List<Mutant> operations() {
         return List.of(
                 Mutant.agent(
-                        "nobody-takes-a-free-key",
+                        "no-election-after-failure",
                         Invariant.LEADER_IN_TIME,
-                        "no replica takes the leader key of a primary that is gone",
+                        "no standby acquires the leader key after the primary has failed",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local, p, without("the standby with the most WAL acquires the leader key")))),
                 Mutant.agent(
-                        "nobody-races",
-                        Invariant.HAND_OVER_ENDS,
-                        "after a hand-over no replica takes the leader key",
+                        "no-election-after-switchover",
+                        Invariant.SWITCHOVER_COMPLETES,
+                        "no standby acquires the leader key after the leader has released it",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
                                 local, p, without("the standby with the most WAL acquires the leader key")))),
                 Mutant.agent(
-                        "makes-a-cluster-of-its-own",
+                        "bootstraps-a-second-cluster",
                         Invariant.ONE_CLUSTER,
-                        "an empty folder gets a new cluster, which is started, though the store knows another one",
+                        "an empty node runs initdb and starts a primary although the DCS already has a cluster",
                         (local, p) -> new RealAgent(MutantAgents.withoutTheLastMomentCheck(
-                                local, p, before(Rule.rule("make another cluster", RuleMutants::anotherCluster))))),
+                                local,
+                                p,
+                                before(Rule.rule("bootstrap another cluster", RuleMutants::anotherCluster))))),
                 Mutant.agent(
-                        "restarts-whoever-leads-by-now",
-                        Invariant.NOT_ON_A_LEASE_THAT_IS_OVER,
-                        "while PostgreSQL is restarted nobody looks whether it may still be a primary",
+                        "restart-skips-lease-check",
+                        Invariant.NOT_WRITABLE_ON_EXPIRING_LEASE,
+                        "during a restart, the agent does not check whether PostgreSQL may still be a primary",
                         (local, p) -> new RealAgent(MutantAgents.restartingWithoutTheLastMomentCheck(
                                 local,
                                 p,
@@ -290,11 +295,11 @@ final class RuleMutants {
                                                 ? s.waitBecause("restarting")
                                                 : Optional.empty()))))),
                 Mutant.agent(
-                        "copies-over-the-leader",
+                        "reinitializes-the-leader",
                         Invariant.DATA_KEPT,
-                        "a person who wants a fresh copy gets it wherever they ask",
+                        "a reinit request is executed on any node, even the leader",
                         (local, p) -> new RealAgent(MutantAgents.withRules(
-                                local, p, before(Rule.rule("copy whatever is here", RuleMutants::reinitialize))))));
+                                local, p, before(Rule.rule("reinitialize unchecked", RuleMutants::reinitialize))))));
     }
 
     private static Optional<Decision> anotherCluster(Situation s) {
@@ -302,30 +307,32 @@ final class RuleMutants {
             return Optional.empty();
         }
         if (s.postgres().dataDir() == PostgresView.DataDir.EMPTY) {
-            return s.start(new Action.InitDb(), "making another cluster");
+            return s.start(new Action.InitDb(), "bootstrapping another cluster");
         }
-        return s.systemIdMismatch() ? s.start(new Action.StartPrimary(), "starting it") : Optional.empty();
+        return s.systemIdMismatch()
+                ? s.start(new Action.StartPrimary(), "starting the other cluster")
+                : Optional.empty();
     }
 
     private static Optional<Decision> reinitialize(Situation s) {
-        Optional<Upstream> anybody = s.cluster().members().stream()
+        Optional<Upstream> otherMember = s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me()))
                 .findFirst()
                 .flatMap(MemberView::asUpstream);
         return s.node().requests().stream()
                 .filter(placed -> placed.request() instanceof NodeRequest.Reinitialize)
                 .findFirst()
-                .flatMap(placed -> anybody.flatMap(
-                        source -> s.start(new Action.Reinitialize(source, placed.id()), "copying as told")));
+                .flatMap(placed -> otherMember.flatMap(source ->
+                        s.start(new Action.Reinitialize(source, placed.id()), "reinitializing as requested")));
     }
 
     /** Acquires the leader key and promotes without querying the other members. */
     private static Optional<Decision> blindly(Situation s) {
         if (s.nobodyLeads()) {
-            return s.then(new Action.AcquireLeadership(), "following orders");
+            return s.then(new Action.AcquireLeadership(), "taking over without checks");
         }
         return s.iLead() && s.guardCovers()
-                ? s.start(new Action.Promote(Optional.empty(), new Timeline(1)), "following orders")
+                ? s.start(new Action.Promote(Optional.empty(), new Timeline(1)), "taking over without checks")
                 : Optional.empty();
     }
 
@@ -341,7 +348,7 @@ final class RuleMutants {
 
     private static Optional<Decision> handOver(Situation s) {
         return s.then(
-                new Action.HandOver(
+                new Action.ReleaseAtPosition(
                         s.postgres().control().orElseThrow().checkpoint(),
                         s.cluster().status().map(Versioned::version)),
                 "releasing the leader key");
@@ -365,7 +372,7 @@ final class RuleMutants {
             since.updateAndGet(at ->
                     !broken ? null : at != null ? at : Long.valueOf(s.now().monotonicNanos()));
             LeaderMemory real = s.memory().leader();
-            LeaderMemory blind = new LeaderMemory(
+            LeaderMemory falsified = new LeaderMemory(
                     real.lease(),
                     real.everLed(),
                     real.lastRenewal(),
@@ -376,7 +383,7 @@ final class RuleMutants {
                     real.ledBeforeUnsupportedMode(),
                     real.slotsSeen());
             return new Situation(
-                    s.cluster(), s.node(), s.settings(), s.now(), s.memory().with(blind));
+                    s.cluster(), s.node(), s.settings(), s.now(), s.memory().with(falsified));
         };
     }
 
@@ -386,7 +393,7 @@ final class RuleMutants {
             return s;
         }
         ClusterView c = s.cluster();
-        ClusterView blind = new ClusterView(
+        ClusterView falsified = new ClusterView(
                 c.reachable(),
                 c.readNanos(),
                 c.error(),
@@ -399,13 +406,13 @@ final class RuleMutants {
                 c.sync(),
                 c.failsafe(),
                 c.history());
-        return new Situation(blind, s.node(), s.settings(), s.now(), s.memory());
+        return new Situation(falsified, s.node(), s.settings(), s.now(), s.memory());
     }
 
-    private static List<Rule> without(String sentence) {
+    private static List<Rule> without(String description) {
         List<Rule> rules = new ArrayList<>(RuleBook.RULES);
-        if (!rules.removeIf(rule -> rule.sentence().equals(sentence))) {
-            throw new IllegalStateException("the book has no rule '" + sentence + "'");
+        if (!rules.removeIf(rule -> rule.sentence().equals(description))) {
+            throw new IllegalStateException("there is no decision rule '" + description + "'");
         }
         return rules;
     }

@@ -96,7 +96,7 @@ final class Scheduler {
     /** Returns the running simulated thread. Throws if called from an event callback, which has no thread. */
     SimThread current() {
         if (current == null) {
-            throw new IllegalStateException("a blocking port was called from a hint or callback");
+            throw new IllegalStateException("a blocking call was made from an event callback");
         }
         return current;
     }
@@ -142,7 +142,7 @@ final class Scheduler {
             throw violation;
         }
         if (failure != null) {
-            throw new IllegalStateException("the simulation broke at " + now / 1e9 + "s: " + failure, failure);
+            throw new IllegalStateException("the simulation failed at " + now / 1e9 + "s: " + failure, failure);
         }
     }
 
@@ -156,13 +156,13 @@ final class Scheduler {
             if (failure != null) {
                 current = main;
                 if (self != main) {
-                    pass(main, self);
+                    switchTo(main, self);
                 }
                 return;
             }
             Event next = queue.poll();
             if (next == null) {
-                fail(new IllegalStateException("nothing will ever happen again"));
+                fail(new IllegalStateException("the event queue is empty"));
                 continue;
             }
             now = Math.max(now, next.at);
@@ -173,7 +173,7 @@ final class Scheduler {
             } else if (isDue(next)) {
                 current = next.thread;
                 if (next.thread != self) {
-                    pass(next.thread, self);
+                    switchTo(next.thread, self);
                 }
                 return;
             }
@@ -224,7 +224,7 @@ final class Scheduler {
         }
     }
 
-    private void pass(SimThread to, SimThread from) {
+    private void switchTo(SimThread to, SimThread from) {
         to.giveBaton();
         if (from != null) {
             from.awaitBaton(from == main ? STUCK_NANOS : 0);
@@ -253,7 +253,7 @@ final class Scheduler {
                 thread.kill();
                 if (thread.hasBegun()) {
                     current = thread;
-                    pass(thread, main);
+                    switchTo(thread, main);
                 }
             }
         }

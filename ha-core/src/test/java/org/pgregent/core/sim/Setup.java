@@ -45,15 +45,15 @@ record Setup(
 
     static final int MAXIMUM_LAG = 1_048_576;
 
-    private static final Set<Fault> HARMLESS =
-            EnumSet.of(Fault.CLEAN_RESTART, Fault.CLOCK_JUMP, Fault.STORE_ELECTION, Fault.HAND_OVER, Fault.OPERATIONS);
+    private static final Set<Fault> HARMLESS = EnumSet.of(
+            Fault.CLEAN_RESTART, Fault.CLOCK_JUMP, Fault.DCS_ELECTION, Fault.FAILOVER_REQUEST, Fault.RESTART_OR_REINIT);
 
     private static final Set<Fault> DRAWN_LATE = EnumSet.of(
-            Fault.POSTGRES_SILENT,
+            Fault.POSTGRES_UNRESPONSIVE,
             Fault.MACHINE_STALL,
-            Fault.LATER_MODE,
-            Fault.FOREIGN_FOLDER,
-            Fault.FOLDER_UNREADABLE);
+            Fault.UNSUPPORTED_FEATURE,
+            Fault.FOREIGN_DATA_DIR,
+            Fault.DATA_DIR_UNREADABLE);
 
     private static final Set<Fault> DRAWN_LAST =
             EnumSet.of(Fault.SUBTRANSACTIONS, Fault.LONG_RECOVERY, Fault.POWER_FAILURE, Fault.NO_THREADS);
@@ -76,8 +76,8 @@ record Setup(
     }
 
     static Setup draw(long seed, Mode mode, int nodes, Set<Fault> allowed) {
-        SplittableRandom chance = new SplittableRandom(seed * 31 + 7);
-        int[] times = TIMES[chance.nextInt(TIMES.length)];
+        SplittableRandom random = new SplittableRandom(seed * 31 + 7);
+        int[] times = TIMES[random.nextInt(TIMES.length)];
         SplittableRandom ranges = new SplittableRandom(seed * 53 + 23);
         if (ranges.nextInt(4) == 0) {
             times = SHORT_TIMES[ranges.nextInt(SHORT_TIMES.length)];
@@ -85,66 +85,68 @@ record Setup(
         boolean tagged = ranges.nextInt(3) == 0;
         boolean writesMuch = ranges.nextInt(4) == 0;
         EnumSet<Fault> faults = EnumSet.noneOf(Fault.class);
-        boolean quiet = chance.nextInt(12) == 0;
-        boolean orderly = chance.nextInt(10) == 0;
-        int share = 1 + chance.nextInt(3);
+        boolean quiet = random.nextInt(12) == 0;
+        boolean harmlessOnly = random.nextInt(10) == 0;
+        int share = 1 + random.nextInt(3);
         for (Fault fault : Fault.values()) {
-            if (fault == Fault.STORE_WIPED
+            if (fault == Fault.DCS_WIPED
                     || fault == Fault.TTL_CHANGED
-                    || fault == Fault.OPERATIONS
+                    || fault == Fault.RESTART_OR_REINIT
                     || fault == Fault.LEADER_KEY_DELETED
                     || fault == Fault.SCRIPTS
                     || DRAWN_LAST.contains(fault)
-                    || fault == Fault.SLOW_STORE
+                    || fault == Fault.SLOW_DCS
                     || DRAWN_LATE.contains(fault)) {
                 continue;
             }
-            if (chance.nextInt(4) < share
+            if (random.nextInt(4) < share
                     && allowed.contains(fault)
                     && !quiet
-                    && (!orderly || HARMLESS.contains(fault))) {
+                    && (!harmlessOnly || HARMLESS.contains(fault))) {
                 faults.add(fault);
             }
         }
-        if (orderly && !quiet && allowed.contains(Fault.HAND_OVER)) {
-            faults.add(Fault.HAND_OVER);
+        if (harmlessOnly && !quiet && allowed.contains(Fault.FAILOVER_REQUEST)) {
+            faults.add(Fault.FAILOVER_REQUEST);
         }
         // A DCS wipe and a ttl change are rare, and never occur in the same run. The combination is unsafe: after a
         // wipe the nodes cannot know that the old primary may still rely on a lease with the former, longer ttl.
         int rare = new SplittableRandom(seed * 37 + 11).nextInt(8);
-        Fault drawnBeside = rare == 0 ? Fault.STORE_WIPED : Fault.TTL_CHANGED;
-        if (rare < 2 && allowed.contains(drawnBeside) && !quiet && !orderly) {
-            faults.add(drawnBeside);
+        Fault rareFault = rare == 0 ? Fault.DCS_WIPED : Fault.TTL_CHANGED;
+        if (rare < 2 && allowed.contains(rareFault) && !quiet && !harmlessOnly) {
+            faults.add(rareFault);
         }
-        if (new SplittableRandom(seed * 41 + 13).nextInt(3) == 0 && allowed.contains(Fault.OPERATIONS) && !quiet) {
-            faults.add(Fault.OPERATIONS);
+        if (new SplittableRandom(seed * 41 + 13).nextInt(3) == 0
+                && allowed.contains(Fault.RESTART_OR_REINIT)
+                && !quiet) {
+            faults.add(Fault.RESTART_OR_REINIT);
         }
         boolean scripts = new SplittableRandom(seed * 43 + 17).nextInt(5) == 0;
-        if (scripts && allowed.contains(Fault.SCRIPTS) && !quiet && !orderly) {
+        if (scripts && allowed.contains(Fault.SCRIPTS) && !quiet && !harmlessOnly) {
             faults.add(Fault.SCRIPTS);
         }
         boolean deletesLeaderKey = new SplittableRandom(seed * 47 + 19).nextInt(6) == 0;
-        if (deletesLeaderKey && allowed.contains(Fault.LEADER_KEY_DELETED) && !quiet && !orderly) {
+        if (deletesLeaderKey && allowed.contains(Fault.LEADER_KEY_DELETED) && !quiet && !harmlessOnly) {
             faults.add(Fault.LEADER_KEY_DELETED);
         }
         for (Fault fault : DRAWN_LATE) {
-            boolean rarely = fault == Fault.LATER_MODE || fault == Fault.FOREIGN_FOLDER;
-            if (ranges.nextInt(rarely ? 16 : 4) == 0 && allowed.contains(fault) && !quiet && !orderly) {
+            boolean rarely = fault == Fault.UNSUPPORTED_FEATURE || fault == Fault.FOREIGN_DATA_DIR;
+            if (ranges.nextInt(rarely ? 16 : 4) == 0 && allowed.contains(fault) && !quiet && !harmlessOnly) {
                 faults.add(fault);
             }
         }
         SplittableRandom recovery = new SplittableRandom(seed * 83 + 31);
         for (Fault fault : DRAWN_LAST) {
-            if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !orderly) {
+            if (recovery.nextInt(6) == 0 && allowed.contains(fault) && !quiet && !harmlessOnly) {
                 faults.add(fault);
             }
         }
         if (new SplittableRandom(seed * 59 + 29).nextInt(quiet ? 2 : 8) == 0
-                && allowed.contains(Fault.SLOW_STORE)
-                && !orderly) {
-            faults.add(Fault.SLOW_STORE);
+                && allowed.contains(Fault.SLOW_DCS)
+                && !harmlessOnly) {
+            faults.add(Fault.SLOW_DCS);
         }
-        int drawn = chance.nextInt(4) == 0 ? 5 : 3;
+        int drawn = random.nextInt(4) == 0 ? 5 : 3;
         int count = nodes > 0 ? nodes : drawn;
         return new Setup(
                 seed,
@@ -154,12 +156,12 @@ record Setup(
                 Duration.ofSeconds(times[1]),
                 Duration.ofSeconds(times[2]),
                 Duration.ofMillis(
-                        Math.min(SLACK_MILLIS[chance.nextInt(SLACK_MILLIS.length)], maxSlackMillis(times[0]))),
-                chance.nextBoolean(),
-                chance.nextInt(4) != 0,
+                        Math.min(SLACK_MILLIS[random.nextInt(SLACK_MILLIS.length)], maxSlackMillis(times[0]))),
+                random.nextBoolean(),
+                random.nextInt(4) != 0,
                 faults,
-                Duration.ofSeconds(5 + chance.nextInt(40)),
-                chance.nextInt(6) == 0,
+                Duration.ofSeconds(5 + random.nextInt(40)),
+                random.nextInt(6) == 0,
                 IntStream.range(0, count)
                         .mapToObj(node -> tagged ? drawTags(node, ranges, mode.isSynchronous()) : Tags.NONE)
                         .toList(),
@@ -197,10 +199,10 @@ record Setup(
      * Returns random tags for a node. The first two nodes can always become leader, and {@code replicatefrom} names an
      * earlier node, so that cascading replication has no cycles.
      */
-    private static Tags drawTags(int node, SplittableRandom chance, boolean synchronous) {
+    private static Tags drawTags(int node, SplittableRandom random, boolean synchronous) {
         Map<String, Object> tags = new LinkedHashMap<>();
-        switch (chance.nextInt(synchronous ? 9 : 7)) {
-            case 0 -> tags.put("failover_priority", chance.nextInt(node < 2 ? 1 : 0, 4));
+        switch (random.nextInt(synchronous ? 9 : 7)) {
+            case 0 -> tags.put("failover_priority", random.nextInt(node < 2 ? 1 : 0, 4));
             case 1 -> tags.put("noloadbalance", true);
             case 2 -> tags.put("clonefrom", true);
             case 3 -> tags.put("nofailover", node >= 2);
@@ -273,7 +275,7 @@ record Setup(
      * Returns whether no faults are injected, apart from a slow DCS. PostgreSQL must never be stopped in such a run.
      */
     boolean isQuiet() {
-        return Set.of(Fault.SLOW_STORE).containsAll(faults);
+        return Set.of(Fault.SLOW_DCS).containsAll(faults);
     }
 
     /**

@@ -22,7 +22,7 @@ class ShortLeaseTest {
      */
     @ParameterizedTest
     @CsvSource({"30, 10, 10, 15, 6", "20, 10, 5, 10, 1", "30, 30, 30, 0, 3"})
-    void aBriefDcsOutageDoesNotStopThePrimary(int ttl, int loopWait, int retryTimeout, int slack, int silence) {
+    void aBriefDcsOutageDoesNotStopThePrimary(int ttl, int loopWait, int retryTimeout, int slack, int outageSeconds) {
         SimCluster cluster =
                 new SimCluster(Setup.quiet(7, ttl, loopWait, retryTimeout, slack), RealAgent::new, Mutant.NONE, true);
         try {
@@ -33,10 +33,10 @@ class ShortLeaseTest {
             for (int round = 0; round < 40; round++) {
                 long begin = (130 + 30L * round) * SECOND + round * SECOND / 4;
                 cluster.scheduler().runUntil(begin);
-                int store = cluster.network().dcs();
+                int dcs = cluster.network().dcs();
                 for (int node = 0; node < 3; node++) {
-                    cluster.network().cut(store, node, begin + silence * SECOND);
-                    cluster.network().cut(node, store, begin + silence * SECOND);
+                    cluster.network().cut(dcs, node, begin + outageSeconds * SECOND);
+                    cluster.network().cut(node, dcs, begin + outageSeconds * SECOND);
                 }
                 for (int half = 1; half <= 50; half++) {
                     cluster.scheduler().runUntil(begin + half * SECOND / 2);

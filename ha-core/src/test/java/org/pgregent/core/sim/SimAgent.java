@@ -20,7 +20,7 @@ interface SimAgent {
     void requestShutdown();
 
     /** Submits an operator's request, such as a restart, to this node. */
-    default void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {}
+    default void submit(NodeRequest request, Consumer<PendingRequests.Answer> onAnswer) {}
 
     /**
      * Handles {@code POST /failsafe}. If this node accepts the caller as primary, returns the time for which it

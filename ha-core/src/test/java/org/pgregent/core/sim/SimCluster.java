@@ -18,7 +18,7 @@ final class SimCluster {
 
     private final Setup setup;
     private final Scheduler scheduler = new Scheduler();
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private final Trace trace;
     private final SimNetwork network;
     private final SimDcsServer dcs;
@@ -31,21 +31,21 @@ final class SimCluster {
     private final FailoverRequests failoverRequests;
     private final NodeRequests nodeRequests;
     private final Liveness liveness;
-    private final SimAgent.Factory maker;
+    private final SimAgent.Factory agentFactory;
     private final Mutant mutant;
     private final List<SimNode> nodes = new ArrayList<>();
-    private final TreeMap<Long, Integer> beginnings = new TreeMap<>();
+    private final TreeMap<Long, Integer> timelineUses = new TreeMap<>();
     private final Trace decisions;
     private final TreeSet<String> rulesThatDecided = new TreeSet<>();
     private int branches;
     private int systems;
 
-    SimCluster(Setup setup, SimAgent.Factory maker, Mutant mutant, boolean keepTrace) {
+    SimCluster(Setup setup, SimAgent.Factory agentFactory, Mutant mutant, boolean keepTrace) {
         this.setup = setup;
-        this.maker = maker;
+        this.agentFactory = agentFactory;
         this.mutant = mutant;
         SplittableRandom root = new SplittableRandom(setup.seed());
-        this.chance = root.split();
+        this.random = root.split();
         this.trace = new Trace(scheduler, keepTrace);
         this.decisions = new Trace(scheduler, false);
         this.network = new SimNetwork(scheduler, root.split(), setup.nodes());
@@ -69,8 +69,8 @@ final class SimCluster {
      * Fails the simulation at the next event. It does not throw here, because the agent's code might catch the
      * exception.
      */
-    void violated(String invariant, String what) {
-        scheduler.fail(new Violation(invariant, what));
+    void violated(String invariant, String message) {
+        scheduler.fail(new Violation(invariant, message));
     }
 
     Setup setup() {
@@ -81,8 +81,8 @@ final class SimCluster {
         return scheduler;
     }
 
-    SplittableRandom chance() {
-        return chance;
+    SplittableRandom random() {
+        return random;
     }
 
     Trace trace() {
@@ -143,8 +143,8 @@ final class SimCluster {
         return rulesThatDecided;
     }
 
-    SimAgent.Factory maker() {
-        return maker;
+    SimAgent.Factory agentFactory() {
+        return agentFactory;
     }
 
     Ports mutated(SimNode node, Ports ports) {
@@ -161,12 +161,12 @@ final class SimCluster {
                 return node;
             }
         }
-        throw new IllegalArgumentException("no node is called '" + name + "'");
+        throw new IllegalArgumentException("there is no node named '" + name + "'");
     }
 
     Branch newBranch(long timeline, Branch parent, long start) {
         if (parent == null || parent.timeline() != timeline) {
-            beginnings.merge(timeline, 1, Integer::sum);
+            timelineUses.merge(timeline, 1, Integer::sum);
         }
         return new Branch(++branches, timeline, parent, start);
     }
@@ -178,7 +178,7 @@ final class SimCluster {
     /** Starts the agents within two seconds of each other, and the clients, which try to write throughout the run. */
     void begin() {
         for (SimNode node : nodes) {
-            scheduler.after(chance.nextLong(2000 * MILLI), node::startAgent);
+            scheduler.after(random.nextLong(2000 * MILLI), node::startAgent);
         }
         if (setup.isSynchronous()) {
             syncGuarantee.scheduleOperatorChanges();
@@ -193,7 +193,7 @@ final class SimCluster {
         ledger.recordNodeStates();
         failoverRequests.check();
         liveness.check();
-        scheduler.after(60 * MILLI + chance.nextLong(80 * MILLI), this::tick);
+        scheduler.after(60 * MILLI + random.nextLong(80 * MILLI), this::tick);
     }
 
     /** Returns the node that accepts writes, if there is exactly one. */
@@ -234,7 +234,7 @@ final class SimCluster {
                                         primary.postgres().wal.branch())
                         || formerPrimary
                                 && node.reports("both began timeline")
-                                && beginnings.getOrDefault(pg.wal.branch().timeline(), 0) > 1);
+                                && timelineUses.getOrDefault(pg.wal.branch().timeline(), 0) > 1);
     }
 
     /** Returns the number of nodes that wait for an operator because their timeline number was used twice. */
@@ -262,15 +262,15 @@ final class SimCluster {
     Optional<String> healthProblem() {
         Optional<SimNode> primary = primary();
         if (primary.isEmpty()) {
-            return Optional.of("no node is the one primary; the leader key is held by "
+            return Optional.of("there is not exactly one primary; the leader key is held by "
                     + dcs.holder().map(SimDcsServer.Holder::node).orElse("nobody"));
         }
         if (!dcs.holder().map(SimDcsServer.Holder::node).equals(primary.map(SimNode::name))) {
             return Optional.of("the primary " + primary.get().name() + " does not hold the leader key");
         }
         for (SimNode node : nodes) {
-            if (!node.agentAnswers()) {
-                return Optional.of("the agent of " + node.name() + " is not there");
+            if (!node.isAgentResponsive()) {
+                return Optional.of("the agent of " + node.name() + " is down or frozen");
             }
             PgServer pg = node.postgres();
             boolean readsArchive = node.tags().noStream()

@@ -9,6 +9,6 @@ final class SimCrash extends Error {
     private static final long serialVersionUID = 1L;
 
     SimCrash() {
-        super("the simulated process has ended", null, false, false);
+        super("the simulated process has terminated", null, false, false);
     }
 }

@@ -27,7 +27,7 @@ final class SimDcs extends SimPort implements Dcs {
     private final SimDcsServer server;
     private final SimNetwork network;
     private final List<Runnable> watches = new ArrayList<>();
-    private final List<Runnable> hints = new ArrayList<>();
+    private final List<Runnable> listeners = new ArrayList<>();
     private final int connection;
     private boolean fresh = true;
     private boolean closed;
@@ -73,12 +73,12 @@ final class SimDcs extends SimPort implements Dcs {
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {
         // The DCS may answer a connection's first request with the previous agent's lease. Record now whether this is
         // the first request, because a delayed request may reach the DCS after a later one.
-        boolean given = !fresh;
+        boolean hadLease = !fresh;
         Lease lease = call(
                 "grant",
                 true,
                 timeout,
-                () -> server.grant(node.name(), connection, ttl, cluster.setup().resumesLeases(), given));
+                () -> server.grant(node.name(), connection, ttl, cluster.setup().resumesLeases(), hadLease));
         fresh = false;
         return lease;
     }
@@ -132,9 +132,9 @@ final class SimDcs extends SimPort implements Dcs {
             return reply.value;
         }
         if (write) {
-            throw new DcsIndeterminateException(what + ": no answer within " + timeout.toMillis() + " ms");
+            throw new DcsIndeterminateException(what + ": no response within " + timeout.toMillis() + " ms");
         }
-        throw new DcsUnavailableException(what + ": no answer within " + timeout.toMillis() + " ms");
+        throw new DcsUnavailableException(what + ": no response within " + timeout.toMillis() + " ms");
     }
 
     private <T> void answer(SimThread thread, Reply<T> reply, long delay, Supplier<T> operation) {
@@ -154,32 +154,32 @@ final class SimDcs extends SimPort implements Dcs {
     }
 
     @Override
-    public Watch watch(Set<String> keys, Runnable hint) {
+    public Watch watch(Set<String> keys, Runnable listener) {
         requireAlive();
-        Runnable stop = server.watch(keys, () -> deliver(hint));
+        Runnable stop = server.watch(keys, () -> deliver(listener));
         watches.add(stop);
-        hints.add(hint);
+        listeners.add(listener);
         return () -> {
             stop.run();
             watches.remove(stop);
-            hints.remove(hint);
+            listeners.remove(listener);
         };
     }
 
-    private void deliver(Runnable hint) {
-        if (!network.open(network.dcs(), node.index()) || chance.nextInt(20) == 0) {
+    private void deliver(Runnable listener) {
+        if (!network.open(network.dcs(), node.index()) || random.nextInt(20) == 0) {
             return;
         }
-        process.deliver(network.latency(), hint);
-        if (chance.nextInt(20) == 0) {
-            process.deliver(chance.nextLong(2_000_000_000L), hint);
+        process.deliver(network.latency(), listener);
+        if (random.nextInt(20) == 0) {
+            process.deliver(random.nextLong(2_000_000_000L), listener);
         }
     }
 
     /** Notifies all watch listeners after a network fault, because events may have been lost. */
     void reconnected() {
-        for (Runnable hint : List.copyOf(hints)) {
-            process.deliver(network.latency(), hint);
+        for (Runnable listener : List.copyOf(listeners)) {
+            process.deliver(network.latency(), listener);
         }
     }
 
@@ -188,7 +188,7 @@ final class SimDcs extends SimPort implements Dcs {
         closed = true;
         List.copyOf(watches).forEach(Runnable::run);
         watches.clear();
-        hints.clear();
+        listeners.clear();
     }
 
     @Override

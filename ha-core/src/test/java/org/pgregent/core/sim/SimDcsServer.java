@@ -52,7 +52,7 @@ final class SimDcsServer {
     private final TreeMap<String, String> lastLease = new TreeMap<>();
     private final TreeSet<String> audited;
     private final TreeMap<String, Integer> listensFrom = new TreeMap<>();
-    private java.util.function.Consumer<AppliedWrite> audit = landed -> {};
+    private java.util.function.Consumer<AppliedWrite> audit = write -> {};
     private long stalledNanos;
     private long electionUntil;
     private long electionBegan;
@@ -243,8 +243,8 @@ final class SimDcsServer {
     void dump(java.util.function.Consumer<String> lines) {
         memory.readAll(base)
                 .entries()
-                .forEach((key, entry) -> lines.accept("has " + key + "=" + entry.text()
-                        + entry.leaseId().map(id -> " on " + id).orElse("")));
+                .forEach((key, entry) -> lines.accept("key " + key + "=" + entry.text()
+                        + entry.leaseId().map(id -> " with lease " + id).orElse("")));
     }
 
     Optional<String> text(String key) {
@@ -254,20 +254,20 @@ final class SimDcsServer {
     /**
      * Grants a lease to the machine {@code owner}.
      *
-     * <p>If {@code oneEach} is true, leases behave like ZooKeeper sessions: a machine's new connection receives the
+     * <p>If {@code resumesLeases} is true, leases behave like ZooKeeper sessions: a machine's new connection receives the
      * machine's existing lease, even if it requests a different ttl, and the DCS ignores the older connections from
      * then on. A connection that has received a lease before and now requests a different ttl gets a new lease.
      *
-     * @param given whether this connection has already received a lease
+     * @param hadLease whether this connection has already received a lease
      */
-    Lease grant(String owner, int connection, Duration ttl, boolean oneEach, boolean given) {
+    Lease grant(String owner, int connection, Duration ttl, boolean resumesLeases, boolean hadLease) {
         Optional<Lease> old =
-                oneEach ? Optional.ofNullable(lastLease.get(owner)).flatMap(memory::alive) : Optional.empty();
+                resumesLeases ? Optional.ofNullable(lastLease.get(owner)).flatMap(memory::alive) : Optional.empty();
         if (old.isPresent() && connection >= listensFrom.getOrDefault(owner, 0)) {
             boolean sameTtl = old.get().ttl().equals(ttl);
-            if (!sameTtl && !given && resumesOnlyTheSameTtl) {
+            if (!sameTtl && !hadLease && resumesOnlyTheSameTtl) {
                 memory.revoke(old.get());
-            } else if ((sameTtl || !given) && memory.renew(old.get())) {
+            } else if ((sameTtl || !hadLease) && memory.renew(old.get())) {
                 listensFrom.put(owner, connection);
                 return old.get();
             }
@@ -290,8 +290,8 @@ final class SimDcsServer {
         memory.revoke(lease);
     }
 
-    Runnable watch(Set<String> keys, Runnable hint) {
-        return memory.watch(keys, hint);
+    Runnable watch(Set<String> keys, Runnable listener) {
+        return memory.watch(keys, listener);
     }
 
     void operatorDeletesLeaderKey() {

@@ -17,7 +17,7 @@ final class SimGuard {
     /** Enables a deliberate bug: the guard sends SIGQUIT only when the lease expires, instead of shortly before. */
     boolean waitsForTheDeadline;
 
-    boolean believed;
+    boolean assumedArmed;
     boolean diesWithTheAgent;
     final SimWatchdog watchdog;
 
@@ -60,8 +60,9 @@ final class SimGuard {
      * if PostgreSQL is a primary or being promoted, must know when the lease expires. The simulator crashes or freezes
      * the agent only while this is true.
      */
-    boolean isSound() {
-        return alive && (believed || deadline.isPresent() || !node.postgres().isPrimaryOrBecoming());
+    boolean canFence() {
+        return alive
+                && (assumedArmed || deadline.isPresent() || !node.postgres().isPrimaryOrBecoming());
     }
 
     void start() {
@@ -73,7 +74,7 @@ final class SimGuard {
         }
     }
 
-    void end() {
+    void terminate() {
         alive = false;
         deadline = Optional.empty();
         epoch++;
@@ -88,7 +89,7 @@ final class SimGuard {
         long now = ++epoch;
         watchdog.resetAt(node.clock().trueTime(deadlineNanos) - marginNanos / 4);
         long atQuit = node.clock().trueTime(deadlineNanos) - (waitsForTheDeadline ? 0 : marginNanos);
-        scheduler.at(atQuit + chance(20), () -> unlessNewer(now, this::sendSigquit));
+        scheduler.at(atQuit + randomNanos(20), () -> unlessNewer(now, this::sendSigquit));
         scheduler.at(atQuit + marginNanos / 2, () -> unlessNewer(now, this::sendSigkill));
         return true;
     }
@@ -122,8 +123,8 @@ final class SimGuard {
             cluster.trace().add(node.name(), "guard: SIGQUIT, the deadline is near");
             cluster.ledger().guardIntervened(node);
             if (pg.slowUntil <= scheduler.now()) {
-                long took = 5 * MILLI + Math.floorMod(cluster.chance().nextLong(), Math.max(1, marginNanos / 4));
-                endAfter(took, pg.postmaster, "SIGQUIT of the guard");
+                long took = 5 * MILLI + Math.floorMod(cluster.random().nextLong(), Math.max(1, marginNanos / 4));
+                killAfter(took, pg.postmaster, "SIGQUIT from the guard");
             }
         }
     }
@@ -132,12 +133,12 @@ final class SimGuard {
      * Terminates the postmaster after a delay, even if the deadline is extended meanwhile, because a signal cannot be
      * taken back.
      */
-    private void endAfter(long nanos, long postmaster, String why) {
+    private void killAfter(long nanos, long postmaster, String reason) {
         scheduler.after(
                 nanos,
                 () -> node.whenThawed(() -> {
                     if (node.postgres().postmaster == postmaster) {
-                        node.postgres().kill(why);
+                        node.postgres().kill(reason);
                     }
                 }));
     }
@@ -150,10 +151,10 @@ final class SimGuard {
         if (node.postgres().isAlive()) {
             cluster.trace().add(node.name(), "guard: SIGKILL");
             node.postgres().killedPostmaster = node.postgres().postmaster;
-            endAfter(
-                    chance(Math.max(1, marginNanos / 2 / MILLI - 1)),
+            killAfter(
+                    randomNanos(Math.max(1, marginNanos / 2 / MILLI - 1)),
                     node.postgres().postmaster,
-                    "SIGKILL of the guard");
+                    "SIGKILL from the guard");
         }
     }
 
@@ -164,12 +165,13 @@ final class SimGuard {
         if (isExpired()) {
             long then = epoch;
             scheduler.after(
-                    chance(40),
-                    () -> unlessNewer(then, () -> node.postgres().kill("SIGKILL of the guard, the deadline is over")));
+                    randomNanos(40),
+                    () -> unlessNewer(
+                            then, () -> node.postgres().kill("SIGKILL from the guard, the deadline has passed")));
         }
     }
 
-    private long chance(long millisMax) {
-        return cluster.chance().nextLong(Math.max(1, millisMax)) * MILLI + 1;
+    private long randomNanos(long millisMax) {
+        return cluster.random().nextLong(Math.max(1, millisMax)) * MILLI + 1;
     }
 }

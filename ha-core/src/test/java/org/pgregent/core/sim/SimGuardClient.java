@@ -14,7 +14,7 @@ final class SimGuardClient extends SimPort implements Guard {
     private static final long MILLI = 1_000_000L;
     private final SimGuard guard;
     private Optional<Long> acknowledged = Optional.empty();
-    private int spokenWith = -1;
+    private int connectedGuard = -1;
 
     private Duration margin = Duration.ZERO;
 
@@ -39,7 +39,7 @@ final class SimGuardClient extends SimPort implements Guard {
             // sends the next deadline.
             acknowledged.ifPresent(last -> guard.arm(last, margin));
         }
-        spokenWith = guard.number();
+        connectedGuard = guard.number();
         acknowledged = guard.deadlineNanos();
         leave(thread, "guard: ensured");
         return true;
@@ -61,7 +61,7 @@ final class SimGuardClient extends SimPort implements Guard {
 
     /** Returns whether the guard that this agent last connected to is still running. */
     private boolean isConnected() {
-        return guard.isAlive() && guard.number() == spokenWith;
+        return guard.isAlive() && guard.number() == connectedGuard;
     }
 
     @Override
@@ -77,8 +77,8 @@ final class SimGuardClient extends SimPort implements Guard {
     public void quit(Duration timeout) {
         SimThread thread = enter("guard: quit", 3 * MILLI);
         if (isConnected()) {
-            guard.end();
+            guard.terminate();
         }
-        leave(thread, "guard: ended");
+        leave(thread, "guard: exited");
     }
 }

@@ -9,16 +9,16 @@ import java.util.SplittableRandom;
 final class SimNetwork {
 
     private final Scheduler scheduler;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private final long[][] cutUntil;
     private final int dcs;
     private long slowUntil;
     private long dcsSlowUntil;
     private long dcsRoundTrip;
 
-    SimNetwork(Scheduler scheduler, SplittableRandom chance, int nodes) {
+    SimNetwork(Scheduler scheduler, SplittableRandom random, int nodes) {
         this.scheduler = scheduler;
-        this.chance = chance;
+        this.random = random;
         this.dcs = nodes;
         this.cutUntil = new long[nodes + 1][nodes + 1];
     }
@@ -74,9 +74,9 @@ final class SimNetwork {
 
     /** Returns a random message latency in nanoseconds: usually about 1 ms, and up to 3 s while the network is slow. */
     long latency() {
-        if (slowUntil > scheduler.now() && chance.nextInt(3) == 0) {
-            return chance.nextLong(3_000_000_000L);
+        if (slowUntil > scheduler.now() && random.nextInt(3) == 0) {
+            return random.nextLong(3_000_000_000L);
         }
-        return chance.nextInt(50) == 0 ? chance.nextLong(80_000_000L) : 200_000L + chance.nextLong(2_000_000L);
+        return random.nextInt(50) == 0 ? random.nextLong(80_000_000L) : 200_000L + random.nextLong(2_000_000L);
     }
 }

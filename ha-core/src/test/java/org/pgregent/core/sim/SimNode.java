@@ -25,7 +25,7 @@ final class SimNode {
     private Optional<SimAgent> agent = Optional.empty();
     private Optional<SimDcs> dcs = Optional.empty();
     private Optional<SimThread> loop = Optional.empty();
-    private boolean poked;
+    private boolean wakeRequested;
     private boolean mayRestart = true;
     private int agentStarts;
 
@@ -40,8 +40,8 @@ final class SimNode {
     private long cycleBegan = Long.MAX_VALUE;
     private long forbiddenAt = -1_000_000_000_000L;
     private String lastReason = "";
-    private String lostRace = "";
-    private long lostRaceAt;
+    private String lostElectionReason = "";
+    private long lostElectionAt;
 
     /**
      * The DCS path (namespace and scope) in the agent's configuration file. A test may change it to simulate a typo.
@@ -52,7 +52,7 @@ final class SimNode {
         this.cluster = cluster;
         this.index = index;
         this.name = new NodeName("n" + (index + 1));
-        this.clock = new SimClock(cluster.scheduler(), cluster.chance().nextLong(1_000_000_000_000_000L));
+        this.clock = new SimClock(cluster.scheduler(), cluster.random().nextLong(1_000_000_000_000_000L));
         this.guard = new SimGuard(this);
         this.postgres = new PgServer(this);
     }
@@ -122,7 +122,7 @@ final class SimNode {
 
     /** Returns the time since the agent started or resumed from its last freeze, or zero if it is down or frozen. */
     long upNanos() {
-        return agentAnswers()
+        return isAgentResponsive()
                 ? cluster.scheduler().now() - Math.max(upSince, process.get().frozenUntil())
                 : 0;
     }
@@ -136,26 +136,25 @@ final class SimNode {
      * Returns whether the reason for the agent's last decision contains {@code text}.
      *
      * <p>An agent that loses a leader election keeps querying the other members, and meanwhile its reason only says
-     * that it waits for their answers. For up to 5 s after the loss, this method then searches the reason for the loss
-     * instead.
+     * that it waits for their answers. In that case, and for up to 5 s, this method searches the reason why the agent lost the election instead.
      */
     boolean reports(String text) {
-        boolean asksAgain =
-                lastReason.contains("answers") && cluster.scheduler().now() - lostRaceAt < 5_000_000_000L;
-        return (asksAgain ? lostRace : lastReason).contains(text);
+        boolean queriesAgain =
+                lastReason.contains("answers") && cluster.scheduler().now() - lostElectionAt < 5_000_000_000L;
+        return (queriesAgain ? lostElectionReason : lastReason).contains(text);
     }
 
     String lastReason() {
         return lastReason;
     }
 
-    boolean agentAnswers() {
+    boolean isAgentResponsive() {
         return process().map(p -> !p.isFrozen()).orElse(false) && !isFrozen();
     }
 
     /** Returns whether the agent is running and its current HA cycle has taken less than 300 ms. */
     boolean isPrompt() {
-        return agentAnswers()
+        return isAgentResponsive()
                 && hasDecided()
                 && cycleBegan > cluster.scheduler().now() - 300_000_000L;
     }
@@ -195,66 +194,66 @@ final class SimNode {
         agentStarts++;
         upSince = cluster.scheduler().now();
         mayRestart = true;
-        SimProcess life = new SimProcess(cluster.scheduler(), name() + "." + agentStarts);
-        process = Optional.of(life);
+        SimProcess agentProcess = new SimProcess(cluster.scheduler(), name() + "." + agentStarts);
+        process = Optional.of(agentProcess);
         cluster.trace().add(name(), "agent: started");
-        loop = Optional.of(life.start("loop", () -> runAgent(life)));
+        loop = Optional.of(agentProcess.start("loop", () -> runAgent(agentProcess)));
     }
 
-    private void runAgent(SimProcess life) {
-        SimDcs connection = new SimDcs(this, life);
+    private void runAgent(SimProcess agentProcess) {
+        SimDcs connection = new SimDcs(this, agentProcess);
         dcs = Optional.of(connection);
-        SplittableRandom chance = cluster.chance().split();
+        SplittableRandom random = cluster.random().split();
         Ports ports = cluster.mutated(
                 this,
                 new Ports(
                         connection,
-                        new SimPostgres(this, life),
-                        new SimGuardClient(this, life),
-                        new SimPeers(this, life),
-                        new SimFailsafe(this, life),
-                        clock.seenBy(life),
-                        new SimTasks(this, life),
-                        new SimScripts(this, life),
-                        chance::nextLong,
-                        () -> poke(life)));
-        SimAgent mine = cluster.maker().make(local(), ports);
-        agent = Optional.of(mine);
+                        new SimPostgres(this, agentProcess),
+                        new SimGuardClient(this, agentProcess),
+                        new SimPeers(this, agentProcess),
+                        new SimFailsafe(this, agentProcess),
+                        clock.seenBy(agentProcess),
+                        new SimTasks(this, agentProcess),
+                        new SimScripts(this, agentProcess),
+                        random::nextLong,
+                        () -> wakeAgent(agentProcess)));
+        SimAgent running = cluster.agentFactory().make(local(), ports);
+        agent = Optional.of(running);
         SimThread thread = cluster.scheduler().current();
-        while (mine.exitReason().isEmpty()) {
-            poked = false;
+        while (running.exitReason().isEmpty()) {
+            wakeRequested = false;
             cycleBegan = cluster.scheduler().now();
-            Duration sleep = mine.step();
+            Duration sleep = running.step();
             cycleBegan = Long.MAX_VALUE;
-            recordReason(mine.reason());
-            mine.voluntaryAction().ifPresent(action -> Availability.check(this, action));
-            mine.rule().ifPresent(cluster.rulesThatDecided()::add);
-            cluster.decisions().add(name(), mine.action());
-            if (!poked && mine.exitReason().isEmpty()) {
+            recordReason(running.reason());
+            running.voluntaryAction().ifPresent(action -> Availability.check(this, action));
+            running.rule().ifPresent(cluster.rulesThatDecided()::add);
+            cluster.decisions().add(name(), running.action());
+            if (!wakeRequested && running.exitReason().isEmpty()) {
                 thread.awaitUntil(cluster.scheduler().now() + Math.max(1_000_000L, sleep.toNanos()));
             }
             thread.sleep(50_000L);
         }
-        cluster.trace().add(name(), "agent: ended, " + mine.exitReason().orElseThrow());
-        endAgent();
+        cluster.trace().add(name(), "agent: exited, " + running.exitReason().orElseThrow());
+        terminateAgent();
         restartLater(Duration.ofSeconds(5));
     }
 
-    private void poke(SimProcess life) {
-        if (life.isAlive() && process.equals(Optional.of(life))) {
-            poked = true;
+    private void wakeAgent(SimProcess agentProcess) {
+        if (agentProcess.isAlive() && process.equals(Optional.of(agentProcess))) {
+            wakeRequested = true;
             loop.ifPresent(SimThread::wake);
         }
     }
 
-    private void recordReason(String sentence) {
-        if (sentence.contains("not the healthiest")) {
-            lostRace = sentence;
-            lostRaceAt = cluster.scheduler().now();
+    private void recordReason(String reason) {
+        if (reason.contains("not the healthiest")) {
+            lostElectionReason = reason;
+            lostElectionAt = cluster.scheduler().now();
         }
-        if (!sentence.equals(lastReason)) {
-            lastReason = sentence;
-            cluster.trace().add(name(), "pass: " + sentence);
+        if (!reason.equals(lastReason)) {
+            lastReason = reason;
+            cluster.trace().add(name(), "HA cycle: " + reason);
         }
     }
 
@@ -268,13 +267,13 @@ final class SimNode {
     }
 
     /** Terminates the agent's process, even in the middle of an action. PostgreSQL and the guard keep running. */
-    void endAgent() {
+    void terminateAgent() {
         dcs.ifPresent(SimDcs::drop);
         dcs = Optional.empty();
         agent = Optional.empty();
-        postgres.exitHint = () -> {};
+        postgres.exitListener = () -> {};
         lastReason = "";
-        process.ifPresent(SimProcess::end);
+        process.ifPresent(SimProcess::terminate);
     }
 
     private void disturb() {
@@ -286,9 +285,9 @@ final class SimNode {
         disturb();
         cluster.trace().add(name(), "FAULT agent crashes");
         if (guard.diesWithTheAgent) {
-            guard.end();
+            guard.terminate();
         }
-        endAgent();
+        terminateAgent();
     }
 
     /** Simulates a power failure of this machine. */
@@ -296,19 +295,19 @@ final class SimNode {
         disturb();
         cluster.trace().add(name(), "FAULT machine crashes");
         mayRestart = false;
-        endAgent();
-        guard.end();
+        terminateAgent();
+        guard.terminate();
         postgres.kill("the machine crashed");
-        clock.reboot(cluster.chance().nextLong(1_000_000_000_000_000L));
+        clock.reboot(cluster.random().nextLong(1_000_000_000_000_000L));
     }
 
     void shutDownAgent() {
         agent.ifPresent(a -> {
-            cluster.trace().add(name(), "FAULT (a person) shuts the agent down");
+            cluster.trace().add(name(), "FAULT an operator shuts the agent down");
             disturb();
             a.requestShutdown();
             loop.ifPresent(SimThread::wake);
-            poked = true;
+            wakeRequested = true;
         });
     }
 
@@ -316,8 +315,8 @@ final class SimNode {
      * Submits an operator's request. If the agent is down or frozen, the request is lost, as if the REST API port were
      * closed.
      */
-    void submit(NodeRequest order, Consumer<PendingRequests.Answer> asker) {
-        agent.filter(a -> agentAnswers()).ifPresent(a -> a.submit(order, asker));
+    void submit(NodeRequest request, Consumer<PendingRequests.Answer> onAnswer) {
+        agent.filter(a -> isAgentResponsive()).ifPresent(a -> a.submit(request, onAnswer));
     }
 
     /** Returns whether the agent's last decision was to release the leader key for a successor. */
@@ -336,7 +335,7 @@ final class SimNode {
         postgres.diskFullUntil = 0;
         postgres.slowUntil = 0;
         postgres.slowPromoteUntil = 0;
-        postgres.silentUntil = 0;
+        postgres.unresponsiveUntil = 0;
         postgres.rejectsUntil = 0;
         postgres.checkpointsFailUntil = 0;
         postgres.unreadableUntil = 0;
@@ -347,9 +346,9 @@ final class SimNode {
         }
     }
 
-    void postmasterEnded(Runnable hint) {
+    void postmasterExited(Runnable hint) {
         hint.run();
-        cluster.ledger().postmasterEnded(this);
+        cluster.ledger().postmasterExited(this);
     }
 
     private LocalNode local() {

@@ -27,45 +27,45 @@ final class SimPeers extends SimPort implements Peers {
     @Override
     public void query(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) {
         requireAlive();
-        PendingQuery asking = new PendingQuery();
-        asking.missing = peers.size();
+        PendingQuery pending = new PendingQuery();
+        pending.missing = peers.size();
         for (Peer peer : peers) {
-            asking.answers.add(PeerAnswer.unreachable(peer.name()));
+            pending.answers.add(PeerAnswer.unreachable(peer.name()));
         }
         for (int i = 0; i < peers.size(); i++) {
-            int place = i;
+            int index = i;
             SimNode other = cluster.node(peers.get(i).name().value());
             if (cluster.network().open(node.index(), other.index())) {
-                scheduler.after(cluster.network().latency(), () -> arrive(other, place, asking, done));
+                scheduler.after(cluster.network().latency(), () -> arrive(other, index, pending, done));
             }
         }
-        process.deliver(peers.isEmpty() ? 1 : timeout.toNanos(), () -> finish(asking, done));
+        process.deliver(peers.isEmpty() ? 1 : timeout.toNanos(), () -> finish(pending, done));
     }
 
-    private void arrive(SimNode other, int place, PendingQuery asking, Consumer<List<PeerAnswer>> done) {
+    private void arrive(SimNode other, int index, PendingQuery pending, Consumer<List<PeerAnswer>> done) {
         if (other.isFrozen()) {
-            other.whenThawed(() -> arrive(other, place, asking, done));
+            other.whenThawed(() -> arrive(other, index, pending, done));
             return;
         }
-        if (!other.agentAnswers()) {
+        if (!other.isAgentResponsive()) {
             return;
         }
         PeerAnswer answer = answerOf(other);
         cluster.failsafe().answered(node, answer);
         if (cluster.network().open(other.index(), node.index())) {
             process.deliver(cluster.network().latency(), () -> {
-                asking.answers.set(place, answer);
-                if (--asking.missing == 0) {
-                    finish(asking, done);
+                pending.answers.set(index, answer);
+                if (--pending.missing == 0) {
+                    finish(pending, done);
                 }
             });
         }
     }
 
-    private void finish(PendingQuery asking, Consumer<List<PeerAnswer>> done) {
-        if (!asking.closed) {
-            asking.closed = true;
-            done.accept(List.copyOf(asking.answers));
+    private void finish(PendingQuery pending, Consumer<List<PeerAnswer>> done) {
+        if (!pending.closed) {
+            pending.closed = true;
+            done.accept(List.copyOf(pending.answers));
         }
     }
 

@@ -12,14 +12,14 @@ abstract class SimPort {
     final SimNode node;
     final SimProcess process;
     final Scheduler scheduler;
-    final SplittableRandom chance;
+    final SplittableRandom random;
 
     SimPort(SimNode node, SimProcess process) {
         this.cluster = node.cluster();
         this.node = node;
         this.process = process;
         this.scheduler = cluster.scheduler();
-        this.chance = cluster.chance();
+        this.random = cluster.random();
     }
 
     /** Begins a call: may inject a fault, then sleeps for up to {@code nanosMax}. Returns the calling thread. */
@@ -27,7 +27,7 @@ abstract class SimPort {
         requireAlive();
         SimThread thread = scheduler.current();
         cluster.faults().callFaults().at(node, process, call);
-        thread.sleep(1 + (nanosMax > 1 ? chance.nextLong(nanosMax) : 0));
+        thread.sleep(1 + (nanosMax > 1 ? random.nextLong(nanosMax) : 0));
         return thread;
     }
 

@@ -41,11 +41,11 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public PostgresView observe(Duration timeout) {
         SimThread thread = enter("observe", 4 * MILLI);
-        if (pg.isSilent() && !pg.rejectsAgent()) {
+        if (pg.isUnresponsive() && !pg.rejectsAgent()) {
             thread.sleep(Math.min(QUERY_TIMEOUT, timeout.toNanos()));
         }
         PostgresView view = PgViews.of(node, configuration);
-        thread.sleep(chance.nextLong(4 * MILLI));
+        thread.sleep(random.nextLong(4 * MILLI));
         return view;
     }
 
@@ -54,10 +54,10 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("initdb", 20 * MILLI);
         requireFillable("initdb");
         pg.dataDir = DataDir.UNFINISHED;
-        boolean fails = cluster.faults().isOn() && chance.nextInt(4) == 0;
+        boolean fails = cluster.faults().isOn() && random.nextInt(4) == 0;
         work(thread, "initdb", 800 * MILLI, 2500 * MILLI, timeout, () -> !fails);
         pg.initialized(cluster.newSystemId());
-        cluster.trace().add(node.name(), "postgres: initdb made a new cluster " + pg.systemId.orElseThrow());
+        cluster.trace().add(node.name(), "postgres: initdb created cluster " + pg.systemId.orElseThrow());
         leave(thread, "initdb");
     }
 
@@ -80,10 +80,10 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter(what, 30 * MILLI);
         interruptible(thread);
         if (pg.dataDir != DataDir.PRESENT || pg.isUnreadable()) {
-            throw new PostgresException("there is no data folder to start");
+            throw new PostgresException("the data directory is missing or unreadable");
         }
         if (pg.state == State.STOPPING || (pg.isAlive() && primary == pg.standbySignal)) {
-            throw new PostgresException("a postmaster of this folder runs already, as something else");
+            throw new PostgresException("a postmaster is still shutting down or runs in another role");
         }
         if (!pg.isAlive()) {
             pg.sync.starts(settings, primary);
@@ -94,7 +94,7 @@ final class SimPostgres extends SimPort implements Postgres {
         configuration = Optional.of(settings.fingerprint());
         await(thread, what, timeout, () -> pg.state != State.STARTING);
         if (pg.state != State.RUNNING) {
-            throw new PostgresException("the postmaster ended while starting");
+            throw new PostgresException("the postmaster exited during startup");
         }
         leave(thread, what);
     }
@@ -105,7 +105,7 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("follow", 30 * MILLI);
         interruptible(thread);
         if (!pg.standbySignal || pg.role.equals(Optional.of(Role.PRIMARY))) {
-            throw new PostgresException("no standby to point elsewhere");
+            throw new PostgresException("cannot change the upstream: the server is not a standby");
         }
         pg.upstream = upstream;
         pg.sync.write(settings, true);
@@ -120,7 +120,7 @@ final class SimPostgres extends SimPort implements Postgres {
         interruptible(thread);
         if (pg.isAlive()) {
             pg.stop(mode == StopMode.FAST);
-            await(thread, "stop", timeout, () -> !pg.isAlive() || pg.looksStoppedTooEarly);
+            await(thread, "stop", timeout, () -> !pg.isAlive() || pg.reportedStoppedTooEarly);
         }
         leave(thread, "stop");
     }
@@ -141,7 +141,7 @@ final class SimPostgres extends SimPort implements Postgres {
         Duration timeout = pg.replayStalled ? standstill : Duration.ofDays(1);
         await(thread, "promote", timeout, () -> !pg.promoting);
         if (pg.postmaster != postmaster || pg.state != State.RUNNING || !pg.role.equals(Optional.of(Role.PRIMARY))) {
-            throw new PostgresException("the postmaster ended during the promotion");
+            throw new PostgresException("the postmaster exited during the promotion");
         }
         leave(thread, "promote");
     }
@@ -184,7 +184,7 @@ final class SimPostgres extends SimPort implements Postgres {
                 20 * MILLI,
                 1500 * MILLI,
                 timeout,
-                () -> pg.role.equals(Optional.of(Role.PRIMARY)) && pg.state == State.RUNNING && !pg.isSilent());
+                () -> pg.role.equals(Optional.of(Role.PRIMARY)) && pg.state == State.RUNNING && !pg.isUnresponsive());
         pg.checkpointed();
         leave(thread, "checkpoint");
     }
@@ -192,7 +192,7 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public void cloneFrom(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
-        Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no backup to copy from"));
+        Upstream source = upstream.orElseThrow(() -> new PostgresException("there is no source for the base backup"));
         SimThread thread = enter("clone", 30 * MILLI);
         requireFillable("clone");
         pg.sync.newClone = settings.synchronous().isPresent();
@@ -211,10 +211,10 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public void requireReachable(PostgresSettings settings, Upstream other, Duration timeout)
             throws PostgresException, InterruptedException {
-        SimThread thread = enter("ask whether it is there", 30 * MILLI);
-        SimNode there = cluster.node(other.host());
-        work(thread, "asking " + other.name(), 5 * MILLI, 100 * MILLI, timeout, () -> serves(there));
-        leave(thread, "ask whether it is there");
+        SimThread thread = enter("check reachability", 30 * MILLI);
+        SimNode source = cluster.node(other.host());
+        work(thread, "querying " + other.name(), 5 * MILLI, 100 * MILLI, timeout, () -> serves(source));
+        leave(thread, "check reachability");
     }
 
     @Override
@@ -222,7 +222,7 @@ final class SimPostgres extends SimPort implements Postgres {
             throws PostgresException, InterruptedException {
         SimThread thread = enter("compare", 30 * MILLI);
         SimNode other = cluster.node(leader.host());
-        work(thread, "asking the leader", 5 * MILLI, 100 * MILLI, timeout, () -> serves(other));
+        work(thread, "querying the leader", 5 * MILLI, 100 * MILLI, timeout, () -> serves(other));
         if (pg.dataDir != DataDir.PRESENT) {
             throw new PostgresException("there is no data directory to compare");
         }
@@ -285,8 +285,8 @@ final class SimPostgres extends SimPort implements Postgres {
 
     @Override
     public void setAside() throws PostgresException, InterruptedException {
-        SimThread thread = enter("set aside", 30 * MILLI);
-        requireStopped("set aside");
+        SimThread thread = enter("rename data directory", 30 * MILLI);
+        requireStopped("rename data directory");
         interruptible(thread);
         cluster.ledger().dataDirectoryGone(node, false);
         pg.emptied();
@@ -320,9 +320,9 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
             throws PostgresException, InterruptedException {
-        SimThread thread = enter("await names", 20 * MILLI);
+        SimThread thread = enter("await synchronous_standby_names", 20 * MILLI);
         requireAnswer(thread);
-        await(thread, "reading the names", timeout, () -> pg.sync.usesOnly(names, wereEmpty));
+        await(thread, "reloading synchronous_standby_names", timeout, () -> pg.sync.usesOnly(names, wereEmpty));
     }
 
     @Override
@@ -336,7 +336,7 @@ final class SimPostgres extends SimPort implements Postgres {
 
     @Override
     public void terminateSenders(List<Integer> pids, Duration timeout) throws PostgresException {
-        requireAnswer(enter("end senders", 20 * MILLI));
+        requireAnswer(enter("terminate walsenders", 20 * MILLI));
         pg.sync.terminateSenders(pids);
     }
 
@@ -349,7 +349,7 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException {
         enter("slots", 5 * MILLI);
-        if (pg.state != State.RUNNING || pg.diskFull() || pg.isSilent()) {
+        if (pg.state != State.RUNNING || pg.diskFull() || pg.isUnresponsive()) {
             throw new PostgresException("slots need a running PostgreSQL");
         }
         plan.drop().forEach(pg.slots::remove);
@@ -363,25 +363,25 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
-    public void onExit(Runnable hint) {
+    public void onExit(Runnable listener) {
         requireAlive();
-        pg.exitHint = () -> process.deliver(MILLI + chance.nextLong(40 * MILLI), hint);
+        pg.exitListener = () -> process.deliver(MILLI + random.nextLong(40 * MILLI), listener);
     }
 
     @Override
-    public void onStall(Runnable hint) {
+    public void onStall(Runnable listener) {
         if (cluster.setup().isSynchronous()) {
-            pollForStalls(SyncState.NONE, hint);
+            pollForStalls(SyncState.NONE, listener);
         }
     }
 
-    private void pollForStalls(SyncState before, Runnable hint) {
+    private void pollForStalls(SyncState before, Runnable listener) {
         process.deliver((before.clientsWait() ? 250 : 500) * MILLI, () -> {
-            SyncState state = pg.acceptsWrites() && !pg.isSilent() ? pg.sync.view(true) : SyncState.NONE;
+            SyncState state = pg.acceptsWrites() && !pg.isUnresponsive() ? pg.sync.view(true) : SyncState.NONE;
             if (state.isStalledSince(before)) {
-                hint.run();
+                listener.run();
             }
-            pollForStalls(state, hint);
+            pollForStalls(state, listener);
         });
     }
 
@@ -393,15 +393,15 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     private void requireAnswer(SimThread thread) throws PostgresException {
-        if (pg.isSilent()) {
+        if (pg.isUnresponsive()) {
             thread.sleep(QUERY_TIMEOUT);
-            throw new PostgresException("PostgreSQL does not answer");
+            throw new PostgresException("PostgreSQL does not respond");
         }
     }
 
     private void requireFillable(String what) throws PostgresException {
         if (pg.isUnreadable() || pg.dataDir != DataDir.EMPTY && pg.dataDir != DataDir.UNFINISHED) {
-            throw new PostgresException(what + ": the data folder is not empty");
+            throw new PostgresException(what + ": the data directory is not empty");
         }
         if (pg.diskFull()) {
             throw new PostgresException(what + ": no space left on device");
@@ -410,7 +410,7 @@ final class SimPostgres extends SimPort implements Postgres {
 
     private void requireStopped(String what) throws PostgresException {
         if (pg.isAlive() || pg.isUnreadable()) {
-            throw new PostgresException(what + ": PostgreSQL runs, or its folder cannot be read");
+            throw new PostgresException(what + ": PostgreSQL is running, or the data directory is unreadable");
         }
     }
 
@@ -426,7 +426,7 @@ final class SimPostgres extends SimPort implements Postgres {
         long deadline = scheduler.now() + timeout.toNanos();
         while (!reached.getAsBoolean()) {
             if (scheduler.now() >= deadline) {
-                throw new PostgresException(what + " did not end within " + timeout.toMillis() + " ms");
+                throw new PostgresException(what + " did not finish within " + timeout.toMillis() + " ms");
             }
             thread.awaitUntil(Math.min(deadline, scheduler.now() + POLL));
             interruptible(thread);
@@ -440,7 +440,7 @@ final class SimPostgres extends SimPort implements Postgres {
             SimThread thread, String what, long nanosMin, long nanosMax, Duration timeout, BooleanSupplier possible)
             throws PostgresException, InterruptedException {
         long begun = scheduler.now();
-        long end = begun + nanosMin + chance.nextLong(nanosMax - nanosMin);
+        long end = begun + nanosMin + random.nextLong(nanosMax - nanosMin);
         while (true) {
             interruptible(thread);
             if (!possible.getAsBoolean()) {
@@ -450,7 +450,7 @@ final class SimPostgres extends SimPort implements Postgres {
                 return;
             }
             if (scheduler.now() - begun >= timeout.toNanos()) {
-                throw new PostgresException(what + " did not end within " + timeout.toMillis() + " ms");
+                throw new PostgresException(what + " did not finish within " + timeout.toMillis() + " ms");
             }
             cluster.faults().callFaults().at(node, process, what);
             thread.awaitUntil(Math.min(end, scheduler.now() + 5 * POLL));

@@ -9,7 +9,7 @@ final class SimProcess {
     private final Scheduler scheduler;
     private final String name;
     private final List<SimThread> threads = new ArrayList<>();
-    private final List<Runnable> heldUp = new ArrayList<>();
+    private final List<Runnable> delayed = new ArrayList<>();
     private boolean alive = true;
     private long frozenFrom;
     private long frozenUntil;
@@ -43,7 +43,7 @@ final class SimProcess {
     void freezeUntil(long nanos) {
         if (!isFrozen()) {
             frozenFrom = scheduler.now();
-            heldUp.clear();
+            delayed.clear();
         }
         frozenUntil = Math.max(frozenUntil, nanos);
     }
@@ -53,14 +53,14 @@ final class SimProcess {
         boolean early = isFrozen();
         frozenUntil = scheduler.now();
         if (early) {
-            heldUp.forEach(Runnable::run);
+            delayed.forEach(Runnable::run);
         }
-        heldUp.clear();
+        delayed.clear();
     }
 
     /** Registers an action to run if {@link #thaw} resumes the process early. */
-    void whenThawedEarly(Runnable goOn) {
-        heldUp.add(goOn);
+    void whenThawedEarly(Runnable action) {
+        delayed.add(action);
     }
 
     SimThread start(String thread, Runnable body) {
@@ -72,7 +72,7 @@ final class SimProcess {
     }
 
     /** Terminates the process. Its threads unwind at the current simulated time, before any other event. */
-    void end() {
+    void terminate() {
         if (alive) {
             alive = false;
             threads.forEach(SimThread::kill);
@@ -83,12 +83,12 @@ final class SimProcess {
      * Delivers an external event, such as a watch notification or a response. The event is dropped if the process has
      * terminated, and delayed while it is frozen.
      */
-    void deliver(long delayNanos, Runnable news) {
+    void deliver(long delayNanos, Runnable event) {
         scheduler.after(delayNanos, () -> {
             if (isFrozen()) {
-                deliver(frozenUntil - scheduler.now(), news);
+                deliver(frozenUntil - scheduler.now(), event);
             } else if (alive) {
-                news.run();
+                event.run();
             }
         });
     }

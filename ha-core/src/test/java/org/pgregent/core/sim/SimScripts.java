@@ -37,7 +37,7 @@ final class SimScripts extends SimPort implements Scripts {
         SimThread thread = enter("pre_promote", 30 * MILLI);
         long end = scheduler.now() + timeout.toNanos();
         work(thread, () -> scheduler.now() >= end);
-        boolean fails = cluster.faults().isOn() && chance.nextInt(3) == 0;
+        boolean fails = cluster.faults().isOn() && random.nextInt(3) == 0;
         if (fails || scheduler.now() >= end) {
             cluster.trace().add(node.name(), "pre_promote forbids the promotion");
             node.promotionRefused();
@@ -48,17 +48,17 @@ final class SimScripts extends SimPort implements Scripts {
     }
 
     @Override
-    public void beforeStop(PostgresSettings settings, BooleanSupplier hurry) throws InterruptedException {
-        if (settings.command("before_stop").isPresent() && !hurry.getAsBoolean()) {
-            work(enter("before_stop", 30 * MILLI), hurry);
+    public void beforeStop(PostgresSettings settings, BooleanSupplier abort) throws InterruptedException {
+        if (settings.command("before_stop").isPresent() && !abort.getAsBoolean()) {
+            work(enter("before_stop", 30 * MILLI), abort);
         }
     }
 
-    private void work(SimThread thread, BooleanSupplier enough) throws InterruptedException {
+    private void work(SimThread thread, BooleanSupplier shouldStop) throws InterruptedException {
         long takes =
-                chance.nextInt(5) == 0 ? FOR_EVER : chance.nextLong(chance.nextBoolean() ? 300 * MILLI : 8000 * MILLI);
+                random.nextInt(5) == 0 ? FOR_EVER : random.nextLong(random.nextBoolean() ? 300 * MILLI : 8000 * MILLI);
         long done = scheduler.now() + takes;
-        while (scheduler.now() < done && cluster.faults().isOn() && !enough.getAsBoolean()) {
+        while (scheduler.now() < done && cluster.faults().isOn() && !shouldStop.getAsBoolean()) {
             cluster.liveness().disturbed();
             thread.awaitUntil(scheduler.now() + POLL);
             if (thread.takeCancelled()) {

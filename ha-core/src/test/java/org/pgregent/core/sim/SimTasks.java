@@ -14,15 +14,15 @@ final class SimTasks extends SimPort implements Tasks {
     public Handle run(String name, Runnable body) {
         if (node.noThreadsUntil > scheduler.now()
                 && process.isAlive()
-                && node.guard().isSound()) {
-            Faults.restartAfter(node, 1_000_000_000L + chance.nextLong(2_000_000_000L));
+                && node.guard().canFence()) {
+            Faults.restartAfter(node, 1_000_000_000L + random.nextLong(2_000_000_000L));
         }
         requireAlive();
         if (name.equals("PROMOTE")) {
             cluster.ledger().promotionDecided(node);
         }
         SimThread thread = process.start(name, () -> {
-            scheduler.current().sleep(1 + chance.nextLong(300_000L));
+            scheduler.current().sleep(1 + random.nextLong(300_000L));
             if (name.equals("PROMOTE") || name.equals("START_PRIMARY") || name.equals("RESTART_PRIMARY")) {
                 cluster.faults().callFaults().beforeWritable(node, process);
                 scheduler.current().sleep(1);

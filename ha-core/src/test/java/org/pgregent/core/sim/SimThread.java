@@ -113,7 +113,7 @@ final class SimThread {
     void crashIfKilled() {
         if (killed) {
             if (++thrown > THROWN_MAX) {
-                throw new IllegalStateException(name + " goes on although its process has ended");
+                throw new IllegalStateException(name + " keeps running although its process has terminated");
             }
             throw new SimCrash();
         }
@@ -125,7 +125,7 @@ final class SimThread {
      */
     void giveBaton() {
         if (platform == null) {
-            SimThreadPool.run(this::live, thread -> platform = thread);
+            SimThreadPool.run(this::runBody, thread -> platform = thread);
         } else {
             baton = true;
             LockSupport.unpark(platform);
@@ -153,7 +153,7 @@ final class SimThread {
                 LockSupport.parkNanos(this, realNanosMax);
                 if (!baton && System.nanoTime() - began > realNanosMax) {
                     throw new IllegalStateException(
-                            "a simulated thread holds the baton and does not move: " + scheduler.stuckThread());
+                            "the running simulated thread makes no progress: " + scheduler.stuckThread());
                 }
             }
             Thread.interrupted();
@@ -171,7 +171,7 @@ final class SimThread {
         return text.toString();
     }
 
-    private void live() {
+    private void runBody() {
         scheduler.enter();
         try {
             if (!killed) {

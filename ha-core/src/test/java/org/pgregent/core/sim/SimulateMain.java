@@ -32,7 +32,7 @@ final class SimulateMain {
         try {
             options = parse(args);
         } catch (IllegalArgumentException wrong) {
-            System.err.println("simulate: " + wrong.getMessage() + "; --help explains");
+            System.err.println("simulate: " + wrong.getMessage() + "; see --help");
             System.exit(2);
             return;
         }
@@ -58,7 +58,7 @@ final class SimulateMain {
             }
         }
         if (options.nodes != 0 && options.nodes != 3 && options.nodes != 5) {
-            throw new IllegalArgumentException("--nodes is 3 or 5");
+            throw new IllegalArgumentException("--nodes must be 3 or 5");
         }
         // Reject an invalid --mode before any simulation starts.
         Mode.draw(options.first, options.mode);
@@ -68,15 +68,15 @@ final class SimulateMain {
     private static void mutant(Options options, String name) {
         options.mutantName = name;
         options.mutant = Mutants.named(name)
-                .orElseThrow(
-                        () -> new IllegalArgumentException("--mutant is one of " + String.join(", ", Mutants.names())));
+                .orElseThrow(() ->
+                        new IllegalArgumentException("--mutant must be one of " + String.join(", ", Mutants.names())));
     }
 
-    private static long number(String[] args, int place) {
+    private static long number(String[] args, int index) {
         try {
-            return Long.parseLong(args[place]);
+            return Long.parseLong(args[index]);
         } catch (ArrayIndexOutOfBoundsException | NumberFormatException wrong) {
-            throw new IllegalArgumentException(args[place - 1] + " needs a number");
+            throw new IllegalArgumentException(args[index - 1] + " requires a number");
         }
     }
 
@@ -85,16 +85,17 @@ final class SimulateMain {
      * on a frozen machine can prevent them.
      */
     private static int count(Options options) {
-        java.util.TreeMap<String, Integer> broken = new java.util.TreeMap<>();
+        java.util.TreeMap<String, Integer> violations = new java.util.TreeMap<>();
         Runs runs = new Runs(options.jobs, seed -> simulation(options, seed).run());
         long next = options.first;
         long end = options.first + options.seeds;
         while (next < end) {
             Optional<Simulation.Result> failed = runs.untilFirstFailure(next, end - next, result -> {});
-            failed.flatMap(Simulation.Result::violation).ifPresent(v -> broken.merge(v.invariant(), 1, Integer::sum));
+            failed.flatMap(Simulation.Result::violation)
+                    .ifPresent(v -> violations.merge(v.invariant(), 1, Integer::sum));
             next = failed.map(f -> f.seed() + 1).orElse(end);
         }
-        System.out.println(options.seeds + " seeds with machines that stand still; broken: " + broken);
+        System.out.println(options.seeds + " seeds with machine freezes; violations by invariant: " + violations);
         return 0;
     }
 
@@ -130,7 +131,7 @@ final class SimulateMain {
             long now = System.nanoTime();
             if (now - printed[0] > TimeUnit.SECONDS.toNanos(2) && !options.trace && !options.hashes) {
                 printed[0] = now;
-                System.err.printf("%d seeds, %.1f a second%n", sums[0], sums[0] * 1e9 / (now - began));
+                System.err.printf("%d seeds, %.1f per second%n", sums[0], sums[0] * 1e9 / (now - began));
             }
         });
         double seconds = (System.nanoTime() - began) / 1e9;
@@ -144,9 +145,9 @@ final class SimulateMain {
             return 1;
         }
         System.err.printf(
-                "%d seeds of %d simulated minutes passed in %.1f s (%.1f a second); %d events, %d changes of leader,"
-                        + " %d of %d hand-overs with another primary after them, %d restarts and %d fresh copies by hand,"
-                        + " %d nodes on a timeline number given twice%n",
+                "%d seeds of %d simulated minutes passed in %.1f s (%.1f per second); %d events, %d leader changes,"
+                        + " %d of %d requested switchovers and failovers completed, %d requested restarts, %d requested reinits,"
+                        + " %d nodes left on a duplicate timeline number%n",
                 sums[0],
                 options.minutes,
                 seconds,

@@ -148,9 +148,9 @@ final class Simulation {
         SimCluster cluster = new SimCluster(setup, maker.orElse(mutant.agents()::apply), mutant, keepTrace);
         Optional<Violation> violation = Optional.empty();
         try {
-            live(cluster);
+            runPhases(cluster);
         } catch (Violation broken) {
-            cluster.dcs().dump(line -> cluster.trace().add("store", line));
+            cluster.dcs().dump(line -> cluster.trace().add("dcs", line));
             cluster.trace().add("!!!", broken.getMessage());
             violation = Optional.of(broken);
         } catch (IllegalStateException broken) {
@@ -170,7 +170,7 @@ final class Simulation {
                 cluster.scheduler().events(),
                 cluster.ledger().acknowledgedCount(),
                 cluster.ledger().leaderCount(),
-                cluster.failoverRequests().handOvers(),
+                cluster.failoverRequests().handovers(),
                 cluster.failoverRequests().completed(),
                 cluster.duplicateTimelineNodes(),
                 cluster.nodeRequests().restarted(),
@@ -184,7 +184,7 @@ final class Simulation {
         return violation;
     }
 
-    private void live(SimCluster cluster) {
+    private void runPhases(SimCluster cluster) {
         Scheduler scheduler = cluster.scheduler();
         mutant.world().accept(cluster);
         cluster.begin();
@@ -192,7 +192,7 @@ final class Simulation {
         if (cluster.setup().faultsFromStart()) {
             cluster.faults().begin();
         } else {
-            awaitConvergence(cluster, FORMING_MAX, "forming");
+            awaitConvergence(cluster, FORMING_MAX, "startup");
             cluster.ledger().settled();
             cluster.faults().begin();
         }
@@ -203,7 +203,7 @@ final class Simulation {
         if (converges.isPresent()) {
             cluster.faults().end();
             heal(cluster);
-            awaitConvergence(cluster, converges.get(), "healing");
+            awaitConvergence(cluster, converges.get(), "all faults were cleared");
         }
     }
 
@@ -222,25 +222,25 @@ final class Simulation {
     private void awaitConvergence(SimCluster cluster, Duration within, String phase) {
         Scheduler scheduler = cluster.scheduler();
         long began = scheduler.now();
-        int right = 0;
-        boolean helped = false;
-        while (right < 12) {
+        int healthyChecks = 0;
+        boolean operatorIntervened = false;
+        while (healthyChecks < 12) {
             scheduler.runUntil(scheduler.now() + SECOND / 4);
-            right = cluster.hasConverged() ? right + 1 : 0;
-            if (!helped && right == 0 && scheduler.now() - began > within.toNanos() / 2) {
-                helped = true;
+            healthyChecks = cluster.hasConverged() ? healthyChecks + 1 : 0;
+            if (!operatorIntervened && healthyChecks == 0 && scheduler.now() - began > within.toNanos() / 2) {
+                operatorIntervened = true;
                 cluster.reinitializeDuplicateTimelines();
             }
-            if (helped && right == 0) {
+            if (operatorIntervened && healthyChecks == 0) {
                 cluster.failoverRequests().failOverIfVotersCannotOpen();
             }
-            if (scheduler.now() - began > within.toNanos() && right == 0) {
+            if (scheduler.now() - began > within.toNanos() && healthyChecks == 0) {
                 throw new Violation(
                         Invariant.CONVERGES,
                         within.toSeconds() + " s after " + phase + ": "
                                 + cluster.healthProblem().orElse(""));
             }
         }
-        cluster.trace().add("all", "converged within " + (scheduler.now() - began) / SECOND + " s");
+        cluster.trace().add("all", "the cluster is healthy after " + (scheduler.now() - began) / SECOND + " s");
     }
 }

@@ -32,7 +32,7 @@ class SimulationTest {
      */
     private static final Map<String, String> OUT_OF_REACH = Map.of(
             "send the lease deadline to a guard that was started during a DCS outage",
-            "a guard that replaces another one has its deadline at once; this is for when it could not be told");
+            "a restarted guard receives its deadline immediately; this rule applies only if that failed");
 
     static Simulation of(long seed) {
         return Simulation.of(seed)
@@ -54,21 +54,25 @@ class SimulationTest {
             decided.addAll(result.rules());
         });
         assertThat(failed).as(() -> failed.orElseThrow().report(60)).isEmpty();
-        assertThat(sums[0]).as("changes of leader, or the faults do not bite").isGreaterThan(SEEDS);
+        assertThat(sums[0])
+                .as("leader changes; too few mean that the faults have no effect")
+                .isGreaterThan(SEEDS);
         assertThat(sums[1])
-                .as("acknowledged writes, or there is nothing to lose")
+                .as("acknowledged writes; too few mean that data loss would go unnoticed")
                 .isGreaterThan(SEEDS * 1000L);
-        assertThat(sums[2]).as("hand-overs that a person ordered").isGreaterThan(SEEDS);
-        assertThat(sums[4]).as("restarts that a person ordered").isGreaterThan(SEEDS);
-        assertThat(sums[5]).as("fresh copies that a person ordered").isGreaterThan(SEEDS / 5);
-        assertThat(sums[3]).as("those after which another led, of " + sums[2]).isGreaterThan(sums[2] * 9 / 10);
+        assertThat(sums[2]).as("requested switchovers and failovers").isGreaterThan(SEEDS);
+        assertThat(sums[4]).as("requested restarts").isGreaterThan(SEEDS);
+        assertThat(sums[5]).as("requested reinits").isGreaterThan(SEEDS / 5);
+        assertThat(sums[3])
+                .as("completed switchovers and failovers, out of " + sums[2])
+                .isGreaterThan(sums[2] * 9 / 10);
         assertEveryRuleDecided(decided);
     }
 
     private static void assertEveryRuleDecided(Set<String> decided) {
         assertThat(RuleBook.RULES)
                 .extracting(Rule::sentence)
-                .as("rules of the book that made a decision in %d seeds, or stand in OUT_OF_REACH", SEEDS)
+                .as("every decision rule either applied in one of %d seeds or is listed in OUT_OF_REACH", SEEDS)
                 .allMatch(rule -> decided.contains(rule) != OUT_OF_REACH.containsKey(rule));
     }
 

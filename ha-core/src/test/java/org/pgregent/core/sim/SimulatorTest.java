@@ -33,7 +33,7 @@ class SimulatorTest {
     void detectsAnAgentThatIgnoresLeaseExpiry() {
         Set<String> broken = new TreeSet<>();
         for (long seed = 1; seed <= 60; seed++) {
-            toy(seed, false, EnumSet.of(Fault.AGENT_FREEZE, Fault.CUT_FROM_STORE))
+            toy(seed, false, EnumSet.of(Fault.AGENT_FREEZE, Fault.CUT_FROM_DCS))
                     .run()
                     .violation()
                     .ifPresent(v -> broken.add(v.invariant()));

@@ -33,7 +33,7 @@ class SkippedCandidateTest {
         leader.process().orElseThrow().freezeUntil(in(6));
         cluster.failoverRequests().failOverTo(passedOver);
         runUntil(() -> cluster.dcs().holder().isEmpty());
-        passedOver.postgres().silentUntil = in(60);
+        passedOver.postgres().unresponsiveUntil = in(60);
 
         runUntil(() -> cluster.primary().isPresent());
 
@@ -52,14 +52,14 @@ class SkippedCandidateTest {
                 "",
                 "",
                 (node, ports) -> Wrappers.changing(ports, "promote", (real, args, call) -> {
-                    passedOver.postgres().silentUntil = 0;
+                    passedOver.postgres().unresponsiveUntil = 0;
                     cluster.faults().freeze(node, in(10), "");
                     return call.call();
                 })));
         cluster.network().cut(leader.index(), winner.index(), in(3));
         cluster.scheduler().runUntil(in(2));
         leader.crashMachine();
-        passedOver.postgres().silentUntil = in(600);
+        passedOver.postgres().unresponsiveUntil = in(600);
         assertThat(passedOver.postgres().wal.lsn())
                 .isGreaterThan(winner.postgres().wal.lsn());
 

@@ -52,7 +52,7 @@ class SlowPromotionTest {
         loseTheLeader(false);
         cluster.scheduler().runUntil(1440 * SECOND);
         assertThat(cluster.primary()).isPresent();
-        assertThat(timesOf("postgres: promotion asked for")).hasSize(1);
+        assertThat(timesOf("postgres: promotion requested")).hasSize(1);
     }
 
     /**
@@ -75,7 +75,8 @@ class SlowPromotionTest {
     void isCancelledWhenReplayStallsForPrimaryStartTimeout() {
         loseTheLeader(true);
         cluster.scheduler().runUntil(300 * SECOND);
-        double asked = timesOf("postgres: promotion asked for").get(0);
-        assertThat(timesOf("postgres: stopping at once").get(0)).isBetween(asked + 90, asked + 95);
+        double requestedAt = timesOf("postgres: promotion requested").get(0);
+        assertThat(timesOf("postgres: stopping in immediate mode").get(0))
+                .isBetween(requestedAt + 90, requestedAt + 95);
     }
 }

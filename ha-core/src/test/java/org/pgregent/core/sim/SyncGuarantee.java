@@ -27,7 +27,7 @@ final class SyncGuarantee {
     private record Key(SimNode leader, int quorum, List<SimNode> voters) {}
 
     private final SimCluster cluster;
-    private final SplittableRandom chance;
+    private final SplittableRandom random;
     private final CommitStalls stalls;
     private Optional<Key> key = Optional.empty();
     private Optional<Point> promised = Optional.empty();
@@ -43,7 +43,7 @@ final class SyncGuarantee {
 
     SyncGuarantee(SimCluster cluster) {
         this.cluster = cluster;
-        this.chance = new SplittableRandom(cluster.setup().seed() * 61);
+        this.random = new SplittableRandom(cluster.setup().seed() * 61);
         this.stalls = new CommitStalls(cluster);
         this.strict = cluster.setup().isStrict();
     }
@@ -66,8 +66,8 @@ final class SyncGuarantee {
         if (key.isPresent() && promised.filter(wal::isPrefixOf).isEmpty()) {
             promised = Optional.of(wal);
         }
-        boolean twice = cluster.nodes().stream().anyMatch(node -> node != primary && !lacks(node, wal));
-        if (strict && !twice && !isExcused()) {
+        boolean onAStandby = cluster.nodes().stream().anyMatch(node -> node != primary && !lacks(node, wal));
+        if (strict && !onAStandby && !isExcused()) {
             cluster.violated(
                     Invariant.STRICT_ON_TWO,
                     "clients of " + primary.name() + " rely on " + wal + ", which no standby has");
@@ -116,7 +116,8 @@ final class SyncGuarantee {
         } else if (claim && next.voters().size() < key.get().voters().size()) {
             cluster.violated(
                     Invariant.SYNC_ELECTS,
-                    "if " + next.leader().name() + " dies during its promotion, former members cannot replace it");
+                    "if " + next.leader().name()
+                            + " fails during its promotion, the standbys that it removed from the /sync key cannot replace it");
         }
         key = Optional.of(next);
         check();
@@ -134,7 +135,7 @@ final class SyncGuarantee {
                                     .toList()
                             : List.of());
         } catch (JsonProcessingException broken) {
-            throw new IllegalStateException("the key sync is not JSON: " + text, broken);
+            throw new IllegalStateException("the /sync key is not JSON: " + text, broken);
         }
     }
 
@@ -145,7 +146,8 @@ final class SyncGuarantee {
                 .filter(voter -> !map.contains('"' + voter.name() + '"'))
                 .forEach(voter -> cluster.violated(
                         Invariant.SYNC_ELECTS,
-                        "the voter " + voter.name() + " may not lead, by the failsafe key " + map)));
+                        "the synchronous standby " + voter.name()
+                                + " cannot become leader, because it is not in the /failsafe key " + map)));
     }
 
     void check() {
@@ -154,17 +156,17 @@ final class SyncGuarantee {
             return;
         }
         Key now = key.orElseThrow();
-        List<String> without = now.voters().stream()
+        List<String> lacking = now.voters().stream()
                 .filter(node -> lacks(node, promised.get()))
                 .map(SimNode::name)
                 .toList();
-        if (without.size() > now.quorum() || lacks(now.leader(), promised.get())) {
+        if (lacking.size() > now.quorum() || lacks(now.leader(), promised.get())) {
             cluster.violated(
                     Invariant.SYNC_COVERS,
                     "%s could elect a leader without the commit at %s"
                             .formatted(
-                                    without.size() > now.quorum()
-                                            ? without
+                                    lacking.size() > now.quorum()
+                                            ? lacking
                                             : now.leader().name(),
                                     promised.get()));
         }
@@ -191,16 +193,17 @@ final class SyncGuarantee {
      * in that key, which must all reach each other.
      */
     boolean canElect(List<SimNode> living) {
-        List<SimNode> fit = living.stream()
+        List<SimNode> eligible = living.stream()
                 .filter(node -> takesPart(node) && node.postgres().isReplica() && !node.isForbidden())
                 .toList();
         return cluster.operator().wantsSynchronousMode()
                 && key.filter(now -> {
-                            List<SimNode> voters =
-                                    now.voters().stream().filter(fit::contains).toList();
+                            List<SimNode> voters = now.voters().stream()
+                                    .filter(eligible::contains)
+                                    .toList();
                             boolean connected = voters.stream().allMatch(one -> voters.stream()
                                     .allMatch(other -> cluster.replication().reaches(one, other)));
-                            return fit.contains(now.leader()) || connected && voters.size() > now.quorum();
+                            return eligible.contains(now.leader()) || connected && voters.size() > now.quorum();
                         })
                         .isPresent();
     }
@@ -216,7 +219,7 @@ final class SyncGuarantee {
                         now -> now.leader() == primary && now.voters().size() > now.quorum())
                 .isPresent();
         return cluster.operator().wantsSynchronousMode() != canFailOver || !canFailOver && !pg.sync.inFile.isEmpty()
-                ? Optional.of("the key sync or the names do not follow synchronous_mode")
+                ? Optional.of("the /sync key or synchronous_standby_names does not match synchronous_mode")
                 : Optional.empty();
     }
 
@@ -225,7 +228,7 @@ final class SyncGuarantee {
      * instead bypasses the agent and interferes with PostgreSQL directly.
      */
     void scheduleOperatorChanges() {
-        cluster.scheduler().after(chance.nextLong(120 * SECOND), () -> {
+        cluster.scheduler().after(random.nextLong(120 * SECOND), () -> {
             if (cluster.faults().isOn() && cluster.setup().isQuiet()) {
                 cluster.primary().ifPresent(this::bypassAgent);
             } else if (cluster.faults().isOn()) {
@@ -249,11 +252,11 @@ final class SyncGuarantee {
         PgSync sync = primary.postgres().sync;
         excusedUntil =
                 cluster.scheduler().now() + 2 * cluster.setup().loopWait().toNanos() + 10 * SECOND;
-        if (chance.nextBoolean()) {
+        if (random.nextBoolean()) {
             sync.foreign = sync.inFile.standbys().stream().findFirst();
-            cluster.trace().add("person", "starts pg_receivewal with the name " + sync.foreign);
+            cluster.trace().add("operator", "starts pg_receivewal with application_name " + sync.foreign);
         } else {
-            cluster.trace().add("person", "empties synchronous_standby_names");
+            cluster.trace().add("operator", "empties synchronous_standby_names");
             sync.inFile = StandbyNames.NONE;
             sync.reload();
         }
@@ -261,16 +264,16 @@ final class SyncGuarantee {
 
     private void changeSettings() {
         Operator operator = cluster.operator();
-        int choice = chance.nextInt(cluster.setup().seed() % 5 == 0 ? 5 : 3);
+        int choice = random.nextInt(cluster.setup().seed() % 5 == 0 ? 5 : 3);
         strict &= choice < 3;
         switch (choice) {
-            case 0 -> operator.set("synchronous_node_count", 1 + chance.nextInt(3));
-            case 1 -> operator.set("synchronous_mode", chance.nextBoolean() ? "quorum" : "on");
+            case 0 -> operator.set("synchronous_node_count", 1 + random.nextInt(3));
+            case 1 -> operator.set("synchronous_mode", random.nextBoolean() ? "quorum" : "on");
             case 2 ->
                 operator.set(
                         "maximum_lag_on_syncnode",
-                        chance.nextInt(2) * 20L * cluster.setup().commitBytes());
-            case 3 -> operator.set("synchronous_mode_strict", chance.nextBoolean());
+                        random.nextInt(2) * 20L * cluster.setup().commitBytes());
+            case 3 -> operator.set("synchronous_mode_strict", random.nextBoolean());
             default -> operator.set("synchronous_mode", "off");
         }
     }

@@ -57,7 +57,7 @@ final class SyncMutants {
                 first(
                         "add-first",
                         Invariant.SYNC_COVERS,
-                        "a standby enters the key sync before the names",
+                        "a standby is added to the /sync key before it is added to synchronous_standby_names",
                         s -> s.sync()
                                 .filter(key -> isPrimary(s)
                                         && key.voters().isEmpty()
@@ -72,18 +72,20 @@ final class SyncMutants {
                 first(
                         "remove-first",
                         Invariant.SYNC_COVERS,
-                        "a standby leaves the names before the key sync",
+                        "a standby is removed from synchronous_standby_names before it is removed from the /sync key",
                         s -> s.sync()
                                 .filter(key ->
                                         isPrimary(s) && !s.settings().sync().strict())
                                 .map(key -> SyncStandbySelector.wanted(s, key))
                                 .filter(wanted ->
                                         !wanted.equals(s.postgres().sync().names()))
-                                .flatMap(wanted -> s.start(new Action.SetStandbyNames(wanted), "names first"))),
+                                .flatMap(wanted -> s.start(
+                                        new Action.SetStandbyNames(wanted),
+                                        "setting synchronous_standby_names first"))),
                 Mutant.ports(
                         "sync-version",
                         Invariant.SYNC_COVERS,
-                        "the key sync is written whatever its version",
+                        "the /sync key is written without a version check",
                         (node, p) -> Wrappers.with(p, new Wrappers.ForwardingDcs(p.dcs()) {
                             @Override
                             public WriteResult put(
@@ -96,7 +98,7 @@ final class SyncMutants {
                 first(
                         "map",
                         Invariant.SYNC_ELECTS,
-                        "an absent voter leaves the failsafe key before the key sync",
+                        "an absent standby is removed from the /failsafe key before it is removed from the /sync key",
                         s -> s.cluster()
                                 .failsafe()
                                 .filter(key -> isPrimary(s))
@@ -107,21 +109,21 @@ final class SyncMutants {
                                         .flatMap(absent -> s.then(
                                                 new Action.WriteFailsafe(
                                                         key.value().without(absent), Optional.of(key.version())),
-                                                "a mutant writes")))),
+                                                "written by a mutant")))),
                 seeing(
                         "settle",
                         Invariant.SYNC_COVERS,
-                        "a write of the key sync without an answer counts as failed",
+                        "a write of the /sync key that timed out counts as not applied",
                         s -> with(s, "memory.sync.openVersion", Optional.of("none"))),
                 seeing(
                         "silent",
-                        Invariant.SILENT_IS_REPLACED,
+                        Invariant.UNRESPONSIVE_STANDBY_REPLACED,
                         "a standby that confirms nothing stays synchronous as long as its connection exists",
                         s -> with(s, "memory.sync.silent", SilentStandbys.NONE)),
                 seeing(
                         "one-name",
                         Invariant.SYNC_COVERS,
-                        "a foreign connection with a member's name is overlooked",
+                        "a non-member's replication connection with a member's name is ignored",
                         s -> with(
                                 s,
                                 "node.postgres.sync.senders",
@@ -135,12 +137,12 @@ final class SyncMutants {
                 Mutant.ports(
                         "sync-reload",
                         Invariant.SYNC_COVERS,
-                        "names count as in force when SHOW has them",
+                        "synchronous_standby_names counts as effective as soon as SHOW reports it",
                         (node, p) -> Wrappers.changing(p, "awaitStandbyNames", (real, args, call) -> null)),
                 Mutant.agent(
                         "sync-marker",
                         Invariant.SYNC_COVERS,
-                        "the marker is taken when the names are changed",
+                        "the LSN that a new standby must reach is taken before the change of synchronous_standby_names is effective",
                         (local, p) -> {
                             Lsn[] atTheChange = {Lsn.ZERO};
                             return agent(local, p, s -> Optional.empty(), s -> {
@@ -161,7 +163,7 @@ final class SyncMutants {
                 seeing(
                         "confirm",
                         Invariant.SYNC_COVERS,
-                        "a standby need not reach the marker",
+                        "a standby is added to the /sync key before it has caught up",
                         s -> withMarker(s, Lsn.ZERO)),
                 Mutant.world(
                         "sync-flush", Invariant.SYNC_COVERS, "written WAL counts as flushed", cluster -> cluster.nodes()
@@ -169,7 +171,7 @@ final class SyncMutants {
                 Mutant.ports(
                         "sync-copy",
                         Invariant.SYNC_COVERS,
-                        "a fresh copy races and votes at once",
+                        "a newly cloned standby takes part in elections before it has caught up",
                         (node, p) -> Wrappers.changing(p, "cloneFrom", (real, args, call) -> {
                             call.call();
                             real.markCaughtUp();
@@ -182,7 +184,7 @@ final class SyncMutants {
                 seeing(
                         "claim",
                         Invariant.SYNC_COVERS,
-                        "a new leader promotes before it writes the key sync",
+                        "a new leader promotes before it writes the /sync key",
                         s -> isBeingPromoted(s)
                                 ? with(
                                         s,
@@ -192,12 +194,12 @@ final class SyncMutants {
                 first(
                         "keep",
                         Invariant.SYNC_ELECTS,
-                        "a new leader removes all voters before it promotes",
+                        "a new leader removes all standbys from the /sync key before it promotes",
                         s -> unclaimed(s).flatMap(key -> write(s, SyncView.alone(s.me())))),
                 seeing(
                         "names-first",
                         Invariant.SYNC_COVERS,
-                        "a new leader promotes before it sets the names",
+                        "a new leader promotes before it sets synchronous_standby_names",
                         s -> isBeingPromoted(s)
                                 ? with(
                                         s,
@@ -214,7 +216,7 @@ final class SyncMutants {
                 first(
                         "last-check",
                         Invariant.SYNC_COVERS,
-                        "the winner of the race does not check again before it writes the key sync",
+                        "the election winner does not check again before it writes the /sync key",
                         s -> unclaimed(s).flatMap(key -> write(s, key.claimedBy(s.me())))));
     }
 
@@ -223,16 +225,16 @@ final class SyncMutants {
                 seeing(
                         "members",
                         Invariant.SYNC_COVERS,
-                        "an asynchronous standby races",
+                        "an asynchronous standby takes part in the leader election",
                         s -> s.settings().sync().isQuorum() ? s : asVoter(s)),
                 seeing(
                         "outsider",
                         Invariant.SYNC_COVERS,
-                        "a node outside of the key sync needs no more votes than a voter",
+                        "a node that is not in the /sync key needs no more votes than a listed standby",
                         s -> s.settings().sync().isQuorum() ? asVoter(s) : s),
                 answering(
                         "votes",
-                        "a member that does not answer counts as a vote",
+                        "a member that does not respond counts as a vote",
                         (node, answer) -> answer.reachable()
                                 ? answer
                                 : with(
@@ -259,7 +261,7 @@ final class SyncMutants {
                 seeing(
                         "returns",
                         Invariant.SYNC_ELECTS,
-                        "the leader in the key sync races like a voter",
+                        "the leader named in the /sync key needs votes as if it were a standby",
                         s -> s.nobodyLeads()
                                         && s.sync()
                                                 .filter(key -> key.isLeader(s.me()))
@@ -277,7 +279,7 @@ final class SyncMutants {
                 first(
                         "lag",
                         Invariant.SYNC_ELECTS,
-                        "maximum_lag_on_failover bars members of the key sync",
+                        "maximum_lag_on_failover excludes standbys in the /sync key from the election",
                         s -> s.nobodyLeads()
                                         && s.postgres().isReplica()
                                         && Eligibility.lag(Candidate.of(s.node()), s.cluster())
@@ -287,7 +289,7 @@ final class SyncMutants {
                 seeing(
                         "ignored",
                         Invariant.SYNC_KEPT,
-                        "standbys know nothing of synchronous mode",
+                        "standbys ignore synchronous mode",
                         s -> s.postgres().isPrimary()
                                 ? s
                                 : with(
@@ -301,7 +303,7 @@ final class SyncMutants {
                 seeing(
                         "never-empty",
                         Invariant.STRICT_ON_TWO,
-                        "the names are emptied in strict mode",
+                        "synchronous_standby_names is emptied in strict mode",
                         s -> isPrimary(s) && !s.postgres().sync().clientsHeld()
                                 ? with(s, "settings.sync.strict", false)
                                 : s),
@@ -310,7 +312,7 @@ final class SyncMutants {
                 seeing(
                         "new-line",
                         Invariant.STRICT_ON_TWO,
-                        "clients are admitted when a standby has the former timeline",
+                        "clients are admitted before a standby has any WAL of the new timeline",
                         s -> s.postgres().sync().clientsHeld()
                                         && !s.postgres().history().isEmpty()
                                 ? withMarker(
@@ -326,7 +328,7 @@ final class SyncMutants {
         return first(
                 rule,
                 Invariant.STRICT_ON_TWO,
-                "clients are admitted at once after: " + kind.description(),
+                "clients are admitted immediately after: " + kind.description(),
                 s -> s.node()
                         .task()
                         .filter(task -> task.kind() == kind && isPrimary(s))
@@ -346,7 +348,7 @@ final class SyncMutants {
     }
 
     private static Optional<Decision> write(Situation s, SyncView key) {
-        return s.then(new Action.WriteSync(key, s.cluster().sync().map(Versioned::version)), "a mutant writes");
+        return s.then(new Action.WriteSync(key, s.cluster().sync().map(Versioned::version)), "written by a mutant");
     }
 
     private static Situation asVoter(Situation s) {
@@ -409,14 +411,15 @@ final class SyncMutants {
             Ports ports,
             Function<Situation, Optional<Decision>> wrong,
             UnaryOperator<Situation> view) {
-        Rule book = Rule.rule("the book", s -> {
+        Rule production = Rule.rule("the production rules", s -> {
             Situation seen = view.apply(s);
             return RuleBook.RULES.stream()
                     .filter(rule -> rule.inPause() || !s.paused())
                     .flatMap(rule -> rule.applies().apply(seen).stream())
                     .findFirst();
         });
-        return new RealAgent(MutantAgents.withRules(local, ports, List.of(Rule.rule("the mistake", wrong), book)));
+        return new RealAgent(
+                MutantAgents.withRules(local, ports, List.of(Rule.rule("the mutant's rule", wrong), production)));
     }
 
     /**

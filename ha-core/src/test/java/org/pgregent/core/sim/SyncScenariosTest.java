@@ -19,11 +19,11 @@ class SyncScenariosTest {
 
     private static final Setup QUORUM = Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0);
 
-    private interface Story {
-        void happen(SimCluster cluster, SimNode primary, List<SimNode> standbys);
+    private interface Scenario {
+        void play(SimCluster cluster, SimNode primary, List<SimNode> standbys);
     }
 
-    private static final Map<String, Story> SCENARIOS = Map.of(
+    private static final Map<String, Scenario> SCENARIOS = Map.of(
             "sync-timeline", SyncScenariosTest::theFormerPrimaryHasAHigherLsn,
             "sync-replay", SyncScenariosTest::theStandbyWithTheLastCommitRestarts,
             "sync-returns", SyncScenariosTest::onlyTheLeaderComesBack,
@@ -46,13 +46,13 @@ class SyncScenariosTest {
                 }));
     }
 
-    private static Optional<Violation> run(Story scenario, Mutant mutant) {
+    private static Optional<Violation> run(Scenario scenario, Mutant mutant) {
         SimCluster cluster = new SimCluster(QUORUM, mutant.agents()::apply, mutant, false);
         try {
             cluster.begin();
             runFor(cluster, 60);
             SimNode primary = cluster.primary().orElseThrow();
-            scenario.happen(
+            scenario.play(
                     cluster,
                     primary,
                     cluster.nodes().stream().filter(node -> node != primary).toList());
@@ -107,7 +107,7 @@ class SyncScenariosTest {
         standbys.get(1).postgres().sync.replaysUntil = 120 * SECOND;
         // The election must wait until this standby has replayed its WAL, so suspend the simulator's time limit for a
         // failover until then.
-        cluster.liveness().troubledUntil(120 * SECOND);
+        cluster.liveness().suspendUntil(120 * SECOND);
     }
 
     private static void theSynchronousStandbyIsCutOff(SimCluster cluster, SimNode primary, List<SimNode> standbys) {

@@ -52,8 +52,8 @@ final class ToyAgent implements SimAgent {
             }
             keepLease();
             act(ports.dcs().readAll(local.basePath(), SHORT), ports.postgres().observe(SHORT));
-        } catch (DcsException away) {
-            reason = "the store is away";
+        } catch (DcsException unreachable) {
+            reason = "the DCS is unreachable";
             stopIfOver();
         } catch (PostgresException | InterruptedException failed) {
             reason = failed.getMessage();
@@ -82,15 +82,16 @@ final class ToyAgent implements SimAgent {
         }
     }
 
-    private void act(DcsSnapshot store, PostgresView pg) throws DcsException, PostgresException, InterruptedException {
-        Optional<String> leader = store.get(leaderKey).map(DcsSnapshot.Entry::text);
+    private void act(DcsSnapshot snapshot, PostgresView pg)
+            throws DcsException, PostgresException, InterruptedException {
+        Optional<String> leader = snapshot.get(leaderKey).map(DcsSnapshot.Entry::text);
         String me = local.name().value();
         if (pg.dataDir() != DataDir.PRESENT) {
-            fill(store, leader);
+            fill(snapshot, leader);
         } else if (leader.equals(Optional.of(me))) {
             lead(pg);
         } else if (leader.isEmpty() && pg.isReplica()) {
-            reason = "takes the key";
+            reason = "acquires the leader key";
             ports.dcs().put(leaderKey, bytes(me), Expect.absent(), lease, SHORT);
         } else if (leader.isPresent() && pg.isStopped()) {
             ports.postgres().startReplica(PostgresSettings.NONE, Optional.of(at(leader.get())), LONG);
@@ -103,12 +104,12 @@ final class ToyAgent implements SimAgent {
         }
     }
 
-    private void fill(DcsSnapshot store, Optional<String> leader)
+    private void fill(DcsSnapshot snapshot, Optional<String> leader)
             throws DcsException, PostgresException, InterruptedException {
         String key = local.basePath() + "/initialize";
         if (leader.isPresent()) {
             ports.postgres().cloneFrom(PostgresSettings.NONE, Optional.of(at(leader.get())), LONG);
-        } else if (store.get(key).isEmpty()
+        } else if (snapshot.get(key).isEmpty()
                 && ports.dcs()
                         .put(key, bytes(""), Expect.absent(), Optional.empty(), SHORT)
                         .written()) {

@@ -17,7 +17,7 @@ final class Trace {
         this.keepAll = keepAll;
     }
 
-    void add(String who, String what) {
+    void add(String source, String event) {
         long millis = scheduler.now() / 1_000_000;
         StringBuilder line = new StringBuilder(80).append('[');
         String seconds = Long.toString(millis / 1000);
@@ -29,7 +29,7 @@ final class Trace {
                 .append(rest < 10 ? "0" : "")
                 .append(rest)
                 .append("s] ");
-        line.append(who).append(" ".repeat(Math.max(1, 6 - who.length()))).append(what);
+        line.append(source).append(" ".repeat(Math.max(1, 9 - source.length()))).append(event);
         for (int i = 0; i < line.length(); i++) {
             hash = (hash ^ line.charAt(i)) * 0x100000001b3L;
         }

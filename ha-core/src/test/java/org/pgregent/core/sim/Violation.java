@@ -6,8 +6,8 @@ final class Violation extends RuntimeException {
     private static final long serialVersionUID = 1L;
     private final String invariant;
 
-    Violation(String invariant, String what) {
-        super(invariant + ": " + what);
+    Violation(String invariant, String message) {
+        super(invariant + ": " + message);
         this.invariant = invariant;
     }
 

@@ -65,11 +65,11 @@ final class Wrappers {
                 p.waker());
     }
 
-    static Ports with(Ports p, Guard deadman) {
+    static Ports with(Ports p, Guard guard) {
         return new Ports(
                 p.dcs(),
                 p.postgres(),
-                deadman,
+                guard,
                 p.peers(),
                 p.failsafe(),
                 p.clock(),
@@ -235,7 +235,7 @@ final class Wrappers {
      * process.
      */
     static final class NeverArmedGuard extends ForwardingGuard {
-        private Optional<Long> told = Optional.empty();
+        private Optional<Long> deadline = Optional.empty();
 
         NeverArmedGuard(Guard real) {
             super(real);
@@ -243,18 +243,18 @@ final class Wrappers {
 
         @Override
         public GuardView observe() {
-            return new GuardView(real.observe().alive(), told);
+            return new GuardView(real.observe().alive(), deadline);
         }
 
         @Override
         public boolean arm(long deadlineNanos, Duration killMargin, Duration timeout) {
-            told = Optional.of(deadlineNanos);
+            deadline = Optional.of(deadlineNanos);
             return true;
         }
 
         @Override
         public boolean disarm(Duration timeout) {
-            told = Optional.empty();
+            deadline = Optional.empty();
             return true;
         }
     }

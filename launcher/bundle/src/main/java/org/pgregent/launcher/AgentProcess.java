@@ -25,20 +25,20 @@ final class AgentProcess {
 
     private AgentProcess() {}
 
-    static int run(NodeLifecycle work, LogConfig log, ServiceManager manager)
+    static int run(NodeLifecycle lifecycle, LogConfig log, ServiceManager manager)
             throws ConfigException, InterruptedException {
         for (String signal : List.of("TERM", "INT")) {
             Signals.handle(signal, name -> {
                 LOG.info("Received SIG{}, shutting down", name);
                 manager.stopping();
-                work.stop();
+                lifecycle.stop();
             });
         }
         Signals.handle("HUP", name -> {
             manager.reloading();
             // Reopen the log even if the reload fails, because the log file may have been rotated.
             ProgramLog.instance().reopen();
-            work.reload();
+            lifecycle.reload();
             manager.ready();
         });
         try {
@@ -46,10 +46,10 @@ final class AgentProcess {
         } catch (IOException e) {
             throw new ConfigException("could not open the log file: " + e.getMessage() + "; correct log.dir");
         }
-        int exitCode = work.run(manager::ready);
+        int exitCode = lifecycle.run(manager::ready);
         // In Kubernetes, delay the exit until the Service stops routing to this pod. Skip the delay if this node still
-        // holds the leader key, because a kill by the kubelet during the delay would end its lease.
-        if (exitCode == 0 && !work.keptTheLeaderKey() && System.getenv("KUBERNETES_SERVICE_HOST") != null) {
+        // holds the leader key: if the kubelet killed it meanwhile, other nodes would treat its lease as expired.
+        if (exitCode == 0 && !lifecycle.keptTheLeaderKey() && System.getenv("KUBERNETES_SERVICE_HOST") != null) {
             Thread.sleep(POD_EXIT_DELAY.toMillis());
         }
         return exitCode;

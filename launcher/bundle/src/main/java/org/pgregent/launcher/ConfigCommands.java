@@ -115,33 +115,31 @@ final class ConfigCommands {
 
     /** Lets the DCS plug-in validate its own section, regardless of other errors in the configuration. */
     private static List<Problem> validateDcsSection(Document document, ProviderCatalog catalog) {
-        List<String> saidElsewhere = new ArrayList<>();
-        Section top = new Section("", document.values(), saidElsewhere);
-        Optional<LauncherConfig.DcsSection> found = LauncherConfig.dcs(top, catalog, saidElsewhere);
+        List<String> reportedElsewhere = new ArrayList<>();
+        Section top = new Section("", document.values(), reportedElsewhere);
+        Optional<LauncherConfig.DcsSection> found = LauncherConfig.dcs(top, catalog, reportedElsewhere);
         if (found.isEmpty()) {
             return List.of();
         }
-        LauncherConfig.DcsSection store = found.get();
+        LauncherConfig.DcsSection dcs = found.get();
         try {
             Path scratch = Files.createTempDirectory("pgregent-validate-");
             try {
-                store.provider()
+                dcs.provider()
                         .check(new DcsConfig(
-                                store.section(), store.settings(), "validate", scratch, Duration.ofSeconds(30)));
+                                dcs.section(), dcs.settings(), "validate", scratch, Duration.ofSeconds(30)));
                 return List.of();
             } catch (DcsException e) {
                 return String.valueOf(e.getMessage())
                         .lines()
-                        .map(line -> new Problem(Severity.ERROR, store.section(), line))
+                        .map(line -> new Problem(Severity.ERROR, dcs.section(), line))
                         .toList();
             } finally {
                 deleteAll(scratch);
             }
         } catch (IOException e) {
             return List.of(new Problem(
-                    Severity.IGNORABLE,
-                    store.section(),
-                    store.section() + " could not be validated: " + e.getMessage()));
+                    Severity.IGNORABLE, dcs.section(), dcs.section() + " could not be validated: " + e.getMessage()));
         }
     }
 
@@ -157,10 +155,10 @@ final class ConfigCommands {
     int printEffective() throws ConfigException {
         Document document = ConfigSource.read(file, environment);
         if (WitnessConfig.isWitness(document.values())) {
-            ProviderCatalog stores = catalogs.of(document);
-            WitnessConfig.parse(document, stores);
+            ProviderCatalog providers = catalogs.of(document);
+            WitnessConfig.parse(document, providers);
             out.println("# This node is a witness: it runs an embedded ZooKeeper server but no PostgreSQL.");
-            out.print(EffectiveConfig.local(document, Map.of(), stores));
+            out.print(EffectiveConfig.local(document, Map.of(), providers));
             return 0;
         }
         ProviderCatalog catalog = catalogs.of(document);
@@ -171,74 +169,76 @@ final class ConfigCommands {
         String origin = cached.isPresent() ? "patroni.dynamic.json" : "bootstrap.dcs";
         Settings settings =
                 Settings.from(new DynamicConfig(dynamic), config.regent().minimumTtl());
-        Document clusters = effectiveDynamic(dynamic, origin, settings);
-        Document holding = effectiveLocal(config, catalog);
+        Document dynamicInEffect = effectiveDynamic(dynamic, origin, settings);
+        Document effective = effectiveLocal(config, catalog);
         out.println("# This node: the configured values in effect, and the defaults. The environment overrides"
                 + " files, and both override the postgresql section of the dynamic configuration.");
-        List<String> idle = EffectiveConfig.ignoredPaths(document.without(BOOTSTRAP_DCS), holding);
-        if (!idle.isEmpty()) {
-            out.println("# Configured but ignored: " + String.join(", ", idle));
+        List<String> ignored = EffectiveConfig.ignoredPaths(document.without(BOOTSTRAP_DCS), effective);
+        if (!ignored.isEmpty()) {
+            out.println("# Configured but ignored: " + String.join(", ", ignored));
         }
-        out.print(EffectiveConfig.local(holding, clusters, derivedValues(config), catalog));
+        out.print(EffectiveConfig.local(effective, dynamicInEffect, derivedValues(config), catalog));
         out.println("---");
         out.println("# The cluster: as last seen by this node (" + origin
                 + "). At run time, the dynamic configuration in the DCS takes precedence.");
         settings.warnings().forEach(warning -> out.println("# " + warning));
-        out.print(EffectiveConfig.dynamic(clusters));
+        out.print(EffectiveConfig.dynamic(dynamicInEffect));
         return 0;
     }
 
     /** Returns the local settings in effect, without bootstrap.dcs, which is printed as dynamic configuration. */
     private static Document effectiveLocal(LauncherConfig config, ProviderCatalog catalog) {
         Document written = config.document();
-        Document holding = EffectiveConfig.inEffect(written, Schema.local(), LauncherConfig.check(written, catalog))
+        Document effective = EffectiveConfig.inEffect(written, Schema.local(), LauncherConfig.check(written, catalog))
                 .without(BOOTSTRAP_DCS);
         for (String section : written.values().keySet()) {
-            boolean store = catalog.forSection(section).isPresent()
+            boolean isDcsSection = catalog.forSection(section).isPresent()
                     || LauncherConfig.OTHER_PATRONI_DCS_SECTIONS.contains(section);
-            if (store && !section.equals(config.dcs().section())) {
-                holding = holding.without(List.of(section));
+            if (isDcsSection && !section.equals(config.dcs().section())) {
+                effective = effective.without(List.of(section));
             }
         }
         List<String> parameters = List.of("postgresql", "parameters");
         if (written.at(parameters).orElse(Map.of()) instanceof Map<?, ?> map) {
             for (String name : Document.strings(map).keySet()) {
                 if (PgConfig.isControlled(name)) {
-                    holding = holding.without(List.of("postgresql", "parameters", name));
+                    effective = effective.without(List.of("postgresql", "parameters", name));
                 }
             }
         }
-        return holding;
+        return effective;
     }
 
     private static Document effectiveDynamic(Map<String, Object> dynamic, String origin, Settings settings) {
-        Document holding = EffectiveConfig.inEffect(
+        Document effective = EffectiveConfig.inEffect(
                 Document.of(dynamic, origin), Schema.dynamic(), SchemaCheck.ofDynamic(dynamic));
         Map<String, Duration> timers = Map.of(
                 "ttl", settings.ttl(), "loop_wait", settings.loopWait(), "retry_timeout", settings.retryTimeout());
         for (Map.Entry<String, Duration> timer : timers.entrySet()) {
             List<String> path = List.of(timer.getKey());
-            String holds = String.valueOf(timer.getValue().toSeconds());
-            if (holding.at(path)
-                    .filter(written -> !holds.equals(String.valueOf(written)))
+            String effectiveValue = String.valueOf(timer.getValue().toSeconds());
+            if (effective
+                    .at(path)
+                    .filter(written -> !effectiveValue.equals(String.valueOf(written)))
                     .isPresent()) {
-                holding = holding.with(path, timer.getValue().toSeconds(), origin + ", adjusted");
+                effective = effective.with(path, timer.getValue().toSeconds(), origin + ", adjusted");
             }
         }
-        return holding;
+        return effective;
     }
 
     private static Map<String, String> derivedValues(LauncherConfig config) {
-        Map<String, String> worked = new TreeMap<>();
-        worked.put("restapi.connect_address", config.rest().connect().toString());
+        Map<String, String> derived = new TreeMap<>();
+        derived.put("restapi.connect_address", config.rest().connect().toString());
         var network = config.postgres().network();
-        worked.put("postgresql.connect_address", network.connect().toString());
-        worked.put(
+        derived.put("postgresql.connect_address", network.connect().toString());
+        derived.put(
                 "postgresql.config_dir",
                 config.postgres().directories().configDir().toString());
-        worked.put("postgresql.pgpass", config.postgres().directories().pgpass().toString());
-        worked.put("regent.state_dir", config.regent().stateDir().toString());
-        return worked;
+        derived.put(
+                "postgresql.pgpass", config.postgres().directories().pgpass().toString());
+        derived.put("regent.state_dir", config.regent().stateDir().toString());
+        return derived;
     }
 
     int sample() throws IOException {
@@ -271,16 +271,16 @@ final class ConfigCommands {
             return;
         }
         Path target = file.get();
-        Path draft = Files.createTempFile(
+        Path temporary = Files.createTempFile(
                 target.toAbsolutePath().getParent(),
                 target.getFileName() + ".",
                 ".new",
                 PosixFilePermissions.asFileAttribute(Set.copyOf(PosixFilePermissions.fromString("rw-------"))));
         try {
-            Files.writeString(draft, text);
-            Files.move(draft, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+            Files.writeString(temporary, text);
+            Files.move(temporary, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
         } finally {
-            Files.deleteIfExists(draft);
+            Files.deleteIfExists(temporary);
         }
     }
 

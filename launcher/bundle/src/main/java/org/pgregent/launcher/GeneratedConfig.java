@@ -59,23 +59,23 @@ final class GeneratedConfig {
     }
 
     static Map<String, Object> from(ConnInfo target, String host, String address) throws ConfigException {
-        Properties login = new Properties();
-        login.setProperty("user", target.user());
-        target.password().ifPresent(password -> login.setProperty("password", password));
-        login.setProperty("connectTimeout", "5");
+        Properties properties = new Properties();
+        properties.setProperty("user", target.user());
+        target.password().ifPresent(password -> properties.setProperty("password", password));
+        properties.setProperty("connectTimeout", "5");
         Optional<Path> socket = target.socket();
-        socket.ifPresent(path -> UnixSocketFactory.use(path, login));
+        socket.ifPresent(path -> UnixSocketFactory.use(path, properties));
         HostPort at = new HostPort(socket.isPresent() ? "localhost" : target.host(), target.port());
         String url = "jdbc:postgresql://" + at + "/" + target.database();
-        try (Connection connection = DriverManager.getConnection(url, login)) {
+        try (Connection connection = DriverManager.getConnection(url, properties)) {
             return new GeneratedConfig(connection, target.password().orElse(FIXME), host, address).document();
         } catch (SQLException e) {
             // The JDBC driver's error names a TCP port even for a Unix socket, so use the underlying error's message.
-            String why = socket.isPresent() && e.getCause() instanceof ConnectException nobody
-                    ? nobody.getMessage()
+            String reason = socket.isPresent() && e.getCause() instanceof ConnectException cause
+                    ? cause.getMessage()
                     : e.getMessage();
             throw new ConfigException("PostgreSQL at " + target.host() + ":" + target.port() + " as " + target.user()
-                    + ": " + why + "; correct --dsn");
+                    + ": " + reason + "; correct --dsn");
         }
     }
 
@@ -139,10 +139,10 @@ final class GeneratedConfig {
 
     /** Copies the pg_hba or pg_ident rules, or only the file's path if the file is not in its default location. */
     private void rules(
-            String setting, String key, String usual, Map<String, Object> section, Map<String, Object> parameters)
+            String setting, String key, String defaultPath, Map<String, Object> section, Map<String, Object> parameters)
             throws SQLException {
         String file = setting(setting);
-        if (!file.equals(usual)) {
+        if (!file.equals(defaultPath)) {
             parameters.put(setting, file);
             return;
         }

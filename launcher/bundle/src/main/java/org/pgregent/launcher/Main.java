@@ -233,13 +233,13 @@ public final class Main implements Callable<Integer> {
             Role role = role(document, catalog(document), Optional.ofNullable(source));
             EnvironmentVariables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
             return AsUser.isRunningAsRoot()
-                    ? runAsChild(role.staging().prepare())
+                    ? runAsChild(role.privilegeDrop().prepare())
                     : role.run().call();
         });
     }
 
     /** The steps that differ between a database node and a witness: dropping root privileges, and running. */
-    private record Role(PrivilegeDrop staging, Callable<Integer> run) {}
+    private record Role(PrivilegeDrop privilegeDrop, Callable<Integer> run) {}
 
     private Role role(Document document, ProviderCatalog catalog, Optional<Path> files) throws ConfigException {
         if (WitnessConfig.isWitness(document.values())) {
@@ -356,12 +356,12 @@ public final class Main implements Callable<Integer> {
                 Document document = ConfigSource.read(Optional.of(source), System.getenv());
                 List<String> command = new Main()
                         .role(document, ProviderCatalog.of(document.values()), Optional.of(source))
-                        .staging()
+                        .privilegeDrop()
                         .prepare();
-                for (String word : command) {
-                    if (word.indexOf('\n') >= 0) {
+                for (String argument : command) {
+                    if (argument.indexOf('\n') >= 0) {
                         throw new ConfigException(
-                                "a path contains a line break: " + word.replace('\n', '?') + ": rename it");
+                                "a path contains a line break: " + argument.replace('\n', '?') + ": rename it");
                     }
                 }
                 EnvironmentVariables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));

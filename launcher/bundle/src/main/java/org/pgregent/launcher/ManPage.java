@@ -43,10 +43,13 @@ final class ManPage {
         arguments(spec, Set.of());
         Set<String> inherited = new LinkedHashSet<>();
         spec.options().stream().filter(OptionSpec::inherited).forEach(option -> inherited.add(option.longestName()));
-        Map<String, CommandLine> below = command.getSubcommands();
-        if (below.values().stream().anyMatch(ManPage::isShown)) {
+        Map<String, CommandLine> subcommands = command.getSubcommands();
+        if (subcommands.values().stream().anyMatch(ManPage::isShown)) {
             section("COMMANDS");
-            below.values().stream().filter(ManPage::isShown).distinct().forEach(each -> subcommand(each, inherited));
+            subcommands.values().stream()
+                    .filter(ManPage::isShown)
+                    .distinct()
+                    .forEach(each -> subcommand(each, inherited));
         }
         String[] footer = spec.usageMessage().footer();
         if (footer.length > 0) {

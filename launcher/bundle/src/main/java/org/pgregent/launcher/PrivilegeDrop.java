@@ -49,13 +49,13 @@ final class PrivilegeDrop {
     PrivilegeDrop(
             RegentSection own,
             Path dataDir,
-            LauncherConfig.DcsSection store,
+            LauncherConfig.DcsSection dcs,
             Document document,
             Optional<Path> source,
             Map<String, String> environment) {
         this.own = own;
         this.dataDir = dataDir;
-        this.dcsDirectories = directoriesOf(store);
+        this.dcsDirectories = directoriesOf(dcs);
         this.document = document;
         this.source = source.filter(Files::exists);
         environment.forEach((name, value) -> {
@@ -72,14 +72,15 @@ final class PrivilegeDrop {
         }
         AsUser user = user();
         createDirectories(user);
-        Path stage = own.stateDir().resolve("program");
-        Path file = stage.resolve("config.yml");
+        Path stagingDir = own.stateDir().resolve("program");
+        Path file = stagingDir.resolve("config.yml");
         write(user, file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
-        Path kept = stage.resolve("variables.json");
-        write(user, kept, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
-        List<String> places = new ArrayList<>();
-        for (String place : Jvm.ownClassPath().split(":")) {
-            places.add(readable(user, Path.of(place).toAbsolutePath(), stage).toString());
+        Path variablesFile = stagingDir.resolve("variables.json");
+        write(user, variablesFile, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
+        List<String> classPath = new ArrayList<>();
+        for (String classPathEntry : Jvm.ownClassPath().split(":")) {
+            classPath.add(readable(user, Path.of(classPathEntry).toAbsolutePath(), stagingDir)
+                    .toString());
         }
         if (!user.can("-x", Jvm.java())) {
             throw new ConfigException("the user " + user.name() + " may not run " + Jvm.java()
@@ -89,12 +90,12 @@ final class PrivilegeDrop {
         // Pass the plug-in directory explicitly: it is next to the original jar, and the agent may run from a copy.
         Optional<Path> plugins = ProviderCatalog.pluginDirectory(document.values());
         if (plugins.isPresent()) {
-            Path copy = readablePlugins(user, plugins.get(), stage.resolve("plugin-copies"));
+            Path copy = readablePlugins(user, plugins.get(), stagingDir.resolve("plugin-copies"));
             arguments.addAll(List.of("--plugins", copy.toString()));
         }
-        source.ifPresent(original -> arguments.addAll(
-                List.of("--reread", original.toAbsolutePath().toString(), "--reread-variables", kept.toString())));
-        List<String> command = Jvm.command(String.join(":", places), arguments.toArray(String[]::new));
+        source.ifPresent(original -> arguments.addAll(List.of(
+                "--reread", original.toAbsolutePath().toString(), "--reread-variables", variablesFile.toString())));
+        List<String> command = Jvm.command(String.join(":", classPath), arguments.toArray(String[]::new));
         // Pass root's working directory as the base for relative paths; the agent's user may be unable to enter it.
         command.add(1, "-D" + Section.STARTED_IN + "=" + Path.of("").toAbsolutePath());
         return user.prefix(command);
@@ -108,25 +109,25 @@ final class PrivilegeDrop {
         List<Path> written = new ArrayList<>(List.of(source));
         written.addAll(ConfigSource.files(source));
         for (Path each : written) {
-            Optional<String> objection = Ownership.ofThisProcess().findProblem(each);
-            if (objection.isPresent()) {
-                throw new ConfigException(objection.get()
+            Optional<String> problem = Ownership.ofThisProcess().findProblem(each);
+            if (problem.isPresent()) {
+                throw new ConfigException(problem.get()
                         + ". Alternatively, start the agent as the owner of the data directory instead of root");
             }
         }
     }
 
     /** Reads the PATRONI_* environment variables that {@link #prepare} saved. */
-    static Map<String, String> variables(Path kept) throws ConfigException {
+    static Map<String, String> variables(Path variablesFile) throws ConfigException {
         try {
             Map<String, String> variables = new TreeMap<>();
-            Json.object(Files.readString(kept))
+            Json.object(Files.readString(variablesFile))
                     .orElse(Map.of())
                     .forEach((name, value) -> variables.put(name, String.valueOf(value)));
             return variables;
         } catch (IOException e) {
             throw new ConfigException(
-                    kept + " cannot be read (" + e.getClass().getSimpleName() + "): start the agent again");
+                    variablesFile + " cannot be read (" + e.getClass().getSimpleName() + "): start the agent again");
         }
     }
 
@@ -170,9 +171,9 @@ final class PrivilegeDrop {
         return "postgres";
     }
 
-    private static List<Path> directoriesOf(LauncherConfig.DcsSection store) {
+    private static List<Path> directoriesOf(LauncherConfig.DcsSection dcs) {
         List<Path> directories = new ArrayList<>();
-        if (store.settings().get("embedded") instanceof Map<?, ?> embedded) {
+        if (dcs.settings().get("embedded") instanceof Map<?, ?> embedded) {
             for (String key : List.of("data_dir", "log_dir")) {
                 Optional.ofNullable(embedded.get(key))
                         .map(value -> Path.of(value.toString()))
@@ -188,12 +189,12 @@ final class PrivilegeDrop {
         List<Path> directories = new ArrayList<>(List.of(own.stateDir(), dataDir));
         directories.addAll(dcsDirectories);
         for (Path directory : directories) {
-            boolean there = Files.exists(directory, LinkOption.NOFOLLOW_LINKS);
-            if (!there && directory.equals(dataDir) && user.can("-w", directory.getParent())) {
+            boolean exists = Files.exists(directory, LinkOption.NOFOLLOW_LINKS);
+            if (!exists && directory.equals(dataDir) && user.can("-w", directory.getParent())) {
                 // Skip the missing data directory: the agent can create it later, during bootstrap or cloning.
                 continue;
             }
-            if (!there
+            if (!exists
                     && user.shell("mkdir -p -m 700 \"$1\"", new byte[0], directory.toString())
                                     .code()
                             != 0) {
@@ -220,25 +221,26 @@ final class PrivilegeDrop {
                 throw new ConfigException(each.getParent() + " belongs to " + parentOwner + " and is not writable by "
                         + user.name() + ": create " + directory + " manually and chown it to " + user.name());
             }
-            String rights = each.equals(last) ? "rwx------" : "rwxr-xr-x";
-            Files.createDirectory(each, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(rights)));
+            String permissions = each.equals(last) ? "rwx------" : "rwxr-xr-x";
+            Files.createDirectory(
+                    each, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(permissions)));
         }
         Files.setOwner(
                 last, last.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(user.name()));
     }
 
-    private static Path readable(AsUser user, Path place, Path stage)
+    private static Path readable(AsUser user, Path classPathEntry, Path stagingDir)
             throws IOException, InterruptedException, ConfigException {
-        if (user.can("-r", place)) {
-            return place;
+        if (user.can("-r", classPathEntry)) {
+            return classPathEntry;
         }
-        if (Files.isDirectory(place)) {
+        if (Files.isDirectory(classPathEntry)) {
             throw new ConfigException(
-                    user.name() + " may not read " + place + ": run the jar, not a directory of classes");
+                    user.name() + " may not read " + classPathEntry + ": run the jar, not a directory of classes");
         }
-        Path copy = stage.resolve(place.getFileName().toString());
-        if (!Files.exists(copy) || Files.mismatch(copy, place) >= 0) {
-            write(user, copy, Files.readAllBytes(place));
+        Path copy = stagingDir.resolve(classPathEntry.getFileName().toString());
+        if (!Files.exists(copy) || Files.mismatch(copy, classPathEntry) >= 0) {
+            write(user, copy, Files.readAllBytes(classPathEntry));
             // Ignore a failure: the CDS archive only speeds up startup.
             user.run(Jvm.archiveCommand(copy), new byte[0]);
         }

@@ -28,9 +28,9 @@ final class RulesCommand implements Callable<Integer> {
 
     static void print(PrintStream out) {
         int number = 0;
-        for (RuleGroup chapter : RuleBook.CHAPTERS) {
-            out.printf("%s%d. %s%n", number == 0 ? "" : System.lineSeparator(), ++number, chapter.title());
-            for (Rule rule : chapter.rules()) {
+        for (RuleGroup group : RuleBook.GROUPS) {
+            out.printf("%s%d. %s%n", number == 0 ? "" : System.lineSeparator(), ++number, group.title());
+            for (Rule rule : group.rules()) {
                 out.printf("   - %s%s%n", rule.sentence(), rule.inPause() ? "" : " (not in pause)");
             }
         }

@@ -58,29 +58,29 @@ final class WarmUp implements Callable<Integer> {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        Path folder = Files.createTempDirectory("pgregent-warm-up-");
+        Path directory = Files.createTempDirectory("pgregent-warm-up-");
         try {
             ProviderCatalog catalog = ProviderCatalog.onClassPath();
-            runNode(folder, catalog);
+            runNode(directory, catalog);
             for (String section : catalog.sections()) {
-                open(catalog.forSection(section).orElseThrow(), section, folder);
+                open(catalog.forSection(section).orElseThrow(), section, directory);
             }
         } catch (ConfigException expected) {
             LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         } finally {
-            Scratch.delete(folder);
+            Scratch.delete(directory);
         }
         connectTo(UNUSED_ADDRESS);
         loadByName();
         return 0;
     }
 
-    private static void runNode(Path folder, ProviderCatalog catalog)
+    private static void runNode(Path directory, ProviderCatalog catalog)
             throws ConfigException, IOException, InterruptedException {
         List<Integer> ports = Scratch.freePorts(4);
         Path file = Files.writeString(
-                folder.resolve("warm.yml"),
-                CONFIGURATION.formatted(folder, ports.get(0), ports.get(1), ports.get(2), ports.get(3)));
+                directory.resolve("warm.yml"),
+                CONFIGURATION.formatted(directory, ports.get(0), ports.get(1), ports.get(2), ports.get(3)));
         Document document = ConfigSource.read(Optional.of(file), Map.of());
         Node node = new Node(LauncherConfig.parse(document, catalog), catalog, () -> document, next -> {});
         Thread running = new Thread(() -> run(node), "warm-up");
@@ -116,18 +116,18 @@ final class WarmUp implements Callable<Integer> {
         }
     }
 
-    private static void open(DcsProvider provider, String section, Path folder) {
+    private static void open(DcsProvider provider, String section, Path directory) {
         try (Dcs dcs = provider.connect(new DcsConfig(
-                section, Map.of("hosts", List.of(UNUSED_ADDRESS)), "warm", folder, Duration.ofSeconds(30)))) {
+                section, Map.of("hosts", List.of(UNUSED_ADDRESS)), "warm", directory, Duration.ofSeconds(30)))) {
             dcs.readAll("/", Duration.ofMillis(300));
         } catch (DcsException expected) {
             LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
         }
     }
 
-    private static void connectTo(String nobody) {
+    private static void connectTo(String address) {
         try {
-            DriverManager.getConnection("jdbc:postgresql://" + nobody + "/x?user=x")
+            DriverManager.getConnection("jdbc:postgresql://" + address + "/x?user=x")
                     .close();
         } catch (SQLException expected) {
             LOG.debug("Ignoring an expected error during class loading warm-up: {}", expected.getMessage());
@@ -135,11 +135,11 @@ final class WarmUp implements Callable<Integer> {
     }
 
     private static void loadByName() throws IOException {
-        Path place = Path.of(Jvm.ownClassPath());
-        if (!Files.isRegularFile(place)) {
+        Path classPath = Path.of(Jvm.ownClassPath());
+        if (!Files.isRegularFile(classPath)) {
             return;
         }
-        try (JarFile jar = new JarFile(place.toFile())) {
+        try (JarFile jar = new JarFile(classPath.toFile())) {
             List<String> names = jar.stream()
                     .map(JarEntry::getName)
                     .filter(name -> name.endsWith(".class") && BY_NAME.stream().anyMatch(name::startsWith))

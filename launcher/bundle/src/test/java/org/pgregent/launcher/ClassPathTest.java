@@ -56,8 +56,8 @@ class ClassPathTest {
     }
 
     /** Returns the jars on a module's class path, keyed by name without the version. */
-    private static Map<String, Path> classPath(String folder) throws IOException {
-        Path listed = ROOT.resolve(folder).resolve("target").resolve("classpath.txt");
+    private static Map<String, Path> classPath(String module) throws IOException {
+        Path listed = ROOT.resolve(module).resolve("target").resolve("classpath.txt");
         Map<String, Path> jars = new TreeMap<>();
         for (String entry : Files.readString(listed).strip().split(":")) {
             if (!entry.isEmpty()) {
@@ -98,23 +98,25 @@ class ClassPathTest {
         assertThat(jars)
                 .contains("ha-core", "pg-adapter", "dcs-spi", "jetty-server")
                 .doesNotContain("picocli", "java-diff-utils", "logback-classic", "jna");
-        for (DcsModule store : DCS_MODULES) {
-            assertThat(jars).as("of " + store).noneMatch(store::marks);
+        for (DcsModule dcs : DCS_MODULES) {
+            assertThat(jars).as("libraries of " + dcs).noneMatch(dcs::marks);
         }
     }
 
     @ParameterizedTest
     @MethodSource("stores")
-    void oneDcsModulePullsInNoOthersLibraries(DcsModule store) throws IOException {
+    void oneDcsModulePullsInNoOthersLibraries(DcsModule dcs) throws IOException {
         Map<String, Path> jars = classPath(AGENT);
-        jars.putAll(classPath(store.module()));
+        jars.putAll(classPath(dcs.module()));
         for (DcsModule other : DCS_MODULES) {
-            if (!other.equals(store)) {
-                assertThat(jars.keySet()).as("with " + store + ", of " + other).noneMatch(other::marks);
+            if (!other.equals(dcs)) {
+                assertThat(jars.keySet())
+                        .as("libraries of " + other + " on the class path of " + dcs)
+                        .noneMatch(other::marks);
             }
         }
-        if (Files.exists(ROOT.resolve(store.module()).resolve("src").resolve("main"))) {
-            assertThat(jars.keySet()).contains(store.client());
+        if (Files.exists(ROOT.resolve(dcs.module()).resolve("src").resolve("main"))) {
+            assertThat(jars.keySet()).contains(dcs.client());
         }
         long bytes = 0;
         for (Path jar : jars.values()) {
@@ -122,7 +124,7 @@ class ClassPathTest {
         }
         System.out.printf(
                 "MEASURED class path of the agent and %s: %d jars, %d KB%n  %s%n",
-                store, jars.size(), bytes / 1024, String.join(" ", jars.keySet()));
+                dcs, jars.size(), bytes / 1024, String.join(" ", jars.keySet()));
     }
 
     /** The example DCS plug-in needs only the JDBC driver, and none of the libraries of the built-in DCS modules. */
@@ -131,7 +133,7 @@ class ClassPathTest {
         Set<String> jars = new TreeSet<>(classPath("examples/custom-dcs").keySet());
         assertThat(jars).containsExactly("postgresql");
         assertThat(DCS_MODULES.stream()
-                        .filter(store -> jars.stream().anyMatch(store::marks))
+                        .filter(dcs -> jars.stream().anyMatch(dcs::marks))
                         .collect(Collectors.toSet()))
                 .isEmpty();
     }

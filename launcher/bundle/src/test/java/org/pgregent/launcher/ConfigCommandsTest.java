@@ -235,16 +235,16 @@ class ConfigCommandsTest {
 
     @Test
     void theDefaultStateDirectoryNeedsAWritableParent() throws Exception {
-        Path closed = Files.createDirectory(
+        Path readOnly = Files.createDirectory(
                 directory.resolve("mnt"),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r-x------")));
         Path file = writeValidConfig(freePort(), freePort());
-        Files.writeString(file, Files.readString(file).replace(directory + "/data", closed + "/data"));
+        Files.writeString(file, Files.readString(file).replace(directory + "/data", readOnly + "/data"));
 
         commands(file, Map.of()).validate(true, false);
-        String complaint = "regent.state_dir '" + closed + "/.data.regent' cannot be created because " + closed;
+        String expectedError = "regent.state_dir '" + readOnly + "/.data.regent' cannot be created because " + readOnly;
         // Root can write to any directory, so the error is expected only for other users.
-        assertThat(stderr().startsWith(complaint)).isEqualTo(!Files.isWritable(closed));
+        assertThat(stderr().startsWith(expectedError)).isEqualTo(!Files.isWritable(readOnly));
     }
 
     @Test

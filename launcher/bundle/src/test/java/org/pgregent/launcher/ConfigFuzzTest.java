@@ -42,10 +42,10 @@ class ConfigFuzzTest {
      * The slow checks (printing the effective configuration and checking the host) run only for every tenth fuzzed
      * input.
      */
-    private static final int SLOW = 10;
+    private static final int SLOW_CHECK_INTERVAL = 10;
 
     private static final String SECRET = "s3cret-7f";
-    private static final String MARKS = "{}[]:-*&!|>'\"%@`#,? \t\n\\~=<0x9.eé\u0000\ud83d\u2028";
+    private static final String SPECIAL_CHARACTERS = "{}[]:-*&!|>'\"%@`#,? \t\n\\~=<0x9.eé\u0000\ud83d\u2028";
 
     private static final String GOOD = """
             scope: main
@@ -91,30 +91,30 @@ class ConfigFuzzTest {
      * secret.
      */
     private void parseAndCheck(Map<String, String> environment, String input, boolean secrets) {
-        List<String> said = new ArrayList<>();
+        List<String> messages = new ArrayList<>();
         try {
             Document document = ConfigSource.read(Optional.empty(), environment);
-            LauncherConfig.check(document, catalog).forEach(problem -> said.add(problem.marked()));
-            if (++inputs % SLOW == 0) {
-                said.add(EffectiveConfig.local(document, Map.of(), catalog));
-                HostCheck.of(withoutDcsSections(document), false).forEach(problem -> said.add(problem.marked()));
+            LauncherConfig.check(document, catalog).forEach(problem -> messages.add(problem.marked()));
+            if (++inputs % SLOW_CHECK_INTERVAL == 0) {
+                messages.add(EffectiveConfig.local(document, Map.of(), catalog));
+                HostCheck.of(withoutDcsSections(document), false).forEach(problem -> messages.add(problem.marked()));
             }
             ConfigDiff diff = ConfigDiff.between(good, document);
-            said.addAll(diff.restart());
-            said.add(diff.merged().toString());
+            messages.addAll(diff.restart());
+            messages.add(diff.merged().toString());
             LauncherConfig config = LauncherConfig.parse(document, catalog);
-            said.add(config.rest() + " " + config.dcs() + " " + config.connUrl() + " " + config.basePath());
-            said.addAll(config.hints(catalog));
+            messages.add(config.rest() + " " + config.dcs() + " " + config.connUrl() + " " + config.basePath());
+            messages.addAll(config.hints(catalog));
             LauncherConfig.parse(diff.merged(), catalog);
             accepted++;
         } catch (ConfigException e) {
             refused++;
             assertThat(e.problems()).as(input).isNotEmpty();
-            said.addAll(e.problems());
+            messages.addAll(e.problems());
         } catch (RuntimeException | StackOverflowError e) {
-            throw new AssertionError("not a message but " + e + " for:\n" + input, e);
+            throw new AssertionError("expected a ConfigException but got " + e + " for:\n" + input, e);
         }
-        for (String line : said) {
+        for (String line : messages) {
             // Call AssertJ only for a line that is known to be bad, because it is too slow for 100,000 lines.
             if (line.isBlank()
                     || line.contains("\tat ")
@@ -128,8 +128,8 @@ class ConfigFuzzTest {
     /** Removes the DCS sections from the document, so that the host check contacts no server. */
     private static Document withoutDcsSections(Document document) {
         Document rest = document;
-        for (String store : List.of("consul", "etcd", "etcd3", "kubernetes", "zookeeper")) {
-            rest = rest.without(List.of(store));
+        for (String section : List.of("consul", "etcd", "etcd3", "kubernetes", "zookeeper")) {
+            rest = rest.without(List.of(section));
         }
         return rest;
     }
@@ -140,8 +140,8 @@ class ConfigFuzzTest {
             String text = damaged(new Random(seed));
             parseAndCheck(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, false);
         }
-        assertThat(accepted).as("inputs that are still a configuration").isGreaterThan(INPUTS / 50);
-        assertThat(refused).as("inputs that are none").isGreaterThan(INPUTS / 4);
+        assertThat(accepted).as("accepted inputs").isGreaterThan(INPUTS / 50);
+        assertThat(refused).as("rejected inputs").isGreaterThan(INPUTS / 4);
     }
 
     private static String damaged(Random random) {
@@ -151,8 +151,8 @@ class ConfigFuzzTest {
             int end = Math.min(text.length(), at + 1 + random.nextInt(1 + random.nextInt(30)));
             switch (random.nextInt(5)) {
                 case 0 -> text.deleteCharAt(at);
-                case 1 -> text.insert(at, MARKS.charAt(random.nextInt(MARKS.length())));
-                case 2 -> text.setCharAt(at, MARKS.charAt(random.nextInt(MARKS.length())));
+                case 1 -> text.insert(at, SPECIAL_CHARACTERS.charAt(random.nextInt(SPECIAL_CHARACTERS.length())));
+                case 2 -> text.setCharAt(at, SPECIAL_CHARACTERS.charAt(random.nextInt(SPECIAL_CHARACTERS.length())));
                 case 3 -> text.delete(at, end);
                 default -> text.insert(random.nextInt(text.length()), text.substring(at, end));
             }
@@ -161,7 +161,7 @@ class ConfigFuzzTest {
     }
 
     @Test
-    void keysWithValuesOfEveryShape() {
+    void keysWithValuesOfEveryType() {
         List<Key> keys = Schema.local().keys();
         for (int seed = 0; seed < INPUTS; seed++) {
             Random random = new Random(seed);
@@ -176,7 +176,7 @@ class ConfigFuzzTest {
             String text = Json.spaced(document.values());
             parseAndCheck(Map.of("PATRONI_CONFIGURATION", text), "seed " + seed + ":\n" + text, true);
         }
-        assertThat(refused).as("inputs that are refused").isGreaterThan(INPUTS / 4);
+        assertThat(refused).as("rejected inputs").isGreaterThan(INPUTS / 4);
     }
 
     private static Object secret(Random random) {
@@ -211,7 +211,7 @@ class ConfigFuzzTest {
     }
 
     @Test
-    void variablesOfEveryShape() {
+    void environmentVariablesWithValuesOfEveryType() {
         List<String> names = Schema.local().keys().stream()
                 .flatMap(key -> key.secret() ? java.util.stream.Stream.empty() : key.variables().stream())
                 .toList();

@@ -165,14 +165,14 @@ final class ConfigReference {
     }
 
     private static String shape(Key key) {
-        List<String> words = new ArrayList<>(List.of(key.kind().displayName()));
+        List<String> attributes = new ArrayList<>(List.of(key.kind().displayName()));
         if (key.required()) {
-            words.add("required");
+            attributes.add("required");
         }
         if (key.secret()) {
-            words.add("secret");
+            attributes.add("secret");
         }
-        return String.join(", ", words);
+        return String.join(", ", attributes);
     }
 
     private String fallback(Key key) {

@@ -79,9 +79,9 @@ class DcsSectionsTest {
      */
     @ParameterizedTest
     @MethodSource("wrong")
-    void reportsErrorsInTheDcsSection(String section, List<String> words) throws Exception {
-        String said = validate(section);
-        assertThat(said).contains("name is not defined").contains(words);
+    void reportsErrorsInTheDcsSection(String section, List<String> expected) throws Exception {
+        String output = validate(section);
+        assertThat(output).contains("name is not defined").contains(expected);
     }
 
     private String validate(String section) throws IOException, InterruptedException {
@@ -99,10 +99,10 @@ class DcsSectionsTest {
                 .redirectErrorStream(true)
                 .start();
         try {
-            String said = new String(program.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+            String output = new String(program.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             assertThat(program.waitFor(60, TimeUnit.SECONDS)).isTrue();
-            assertThat(program.exitValue()).as(said).isEqualTo(1);
-            return said;
+            assertThat(program.exitValue()).as(output).isEqualTo(1);
+            return output;
         } finally {
             program.destroyForcibly();
         }

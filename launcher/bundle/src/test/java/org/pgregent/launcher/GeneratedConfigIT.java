@@ -26,13 +26,13 @@ class GeneratedConfigIT {
     private static final String STOP = "\"$2/pg_ctl\" -m immediate -D \"$1/data\" stop";
 
     /** Runs the shell script, as postgres if the test runs as root, because PostgreSQL refuses to run as root. */
-    private static int shell(String script, Path folder) throws Exception {
+    private static int shell(String script, Path directory) throws Exception {
         List<String> command = List.of(
                 "sh",
                 "-c",
                 script,
                 "sh",
-                folder.toString(),
+                directory.toString(),
                 TestedPostgres.binDir().toString());
         return new ProcessBuilder(
                         AsUser.isRunningAsRoot()
@@ -40,28 +40,28 @@ class GeneratedConfigIT {
                                 : command)
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-                .directory(folder.toFile())
+                .directory(directory.toFile())
                 .start()
                 .waitFor();
     }
 
     @Test
-    void queriesAServerThroughItsUnixSocket(@TempDir Path folder) throws Exception {
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
+    void queriesAServerThroughItsUnixSocket(@TempDir Path directory) throws Exception {
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxrwxrwx"));
         try {
-            assertThat(shell(START, folder)).isZero();
-            ConnInfo there = ConnInfo.resolve("host=" + folder + " port=7 user=postgres", Map.of());
-            assertThat(GeneratedConfig.from(there, "n1", "10.0.0.1").get("postgresql"))
+            assertThat(shell(START, directory)).isZero();
+            ConnInfo running = ConnInfo.resolve("host=" + directory + " port=7 user=postgres", Map.of());
+            assertThat(GeneratedConfig.from(running, "n1", "10.0.0.1").get("postgresql"))
                     .asInstanceOf(InstanceOfAssertFactories.map(String.class, Object.class))
-                    .containsEntry("data_dir", folder + "/data")
+                    .containsEntry("data_dir", directory + "/data")
                     .containsEntry("listen", "10.0.0.1:7");
 
-            ConnInfo nobody = ConnInfo.resolve("host=" + folder + " port=8 user=postgres", Map.of());
-            assertThatThrownBy(() -> GeneratedConfig.from(nobody, "n1", "10.0.0.1"))
+            ConnInfo unusedPort = ConnInfo.resolve("host=" + directory + " port=8 user=postgres", Map.of());
+            assertThatThrownBy(() -> GeneratedConfig.from(unusedPort, "n1", "10.0.0.1"))
                     .isInstanceOf(ConfigException.class)
-                    .hasMessageContaining("cannot connect to " + folder + "/.s.PGSQL.8");
+                    .hasMessageContaining("cannot connect to " + directory + "/.s.PGSQL.8");
         } finally {
-            shell(STOP, folder);
+            shell(STOP, directory);
         }
     }
 }

@@ -160,14 +160,16 @@ class KeysTakeEffectTest {
 
     @Test
     void aUsedKeyChangesARecord() throws Exception {
-        List<Object> least = read(MINIMAL);
-        List<String> idle = new ArrayList<>();
+        List<Object> baseline = read(MINIMAL);
+        List<String> withoutEffect = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.USED).toList()) {
-            if (read(complete(key)).equals(least)) {
-                idle.add(key.path());
+            if (read(complete(key)).equals(baseline)) {
+                withoutEffect.add(key.path());
             }
         }
-        assertThat(idle).as("keys said to be used that change nothing").isEmpty();
+        assertThat(withoutEffect)
+                .as("keys that are marked as used but change nothing")
+                .isEmpty();
     }
 
     /** Returns a configuration with a sample value for the key, plus any other keys that it needs to take effect. */
@@ -193,15 +195,17 @@ class KeysTakeEffectTest {
 
     @Test
     void anUnusedKeyChangesNoRecord() throws Exception {
-        List<Object> least = read(MINIMAL);
-        List<String> busy = new ArrayList<>();
+        List<Object> baseline = read(MINIMAL);
+        List<String> withEffect = new ArrayList<>();
         for (Key key : local().filter(key -> key.use() == Key.Use.NONE).toList()) {
             // Skip bootstrap.post_bootstrap and bootstrap.post_init, which the parser always reads.
-            boolean hinders = key.path().startsWith("bootstrap.post_");
-            if (!hinders && !read(with(key, sample(key))).equals(least)) {
-                busy.add(key.path());
+            boolean alwaysParsed = key.path().startsWith("bootstrap.post_");
+            if (!alwaysParsed && !read(with(key, sample(key))).equals(baseline)) {
+                withEffect.add(key.path());
             }
         }
-        assertThat(busy).as("keys said to have no effect that have one").isEmpty();
+        assertThat(withEffect)
+                .as("keys that are marked as having no effect but change the configuration")
+                .isEmpty();
     }
 }

@@ -18,7 +18,7 @@ class LostLogTest {
      * The length of a log message that is too long for a pipe's buffer, so that writing it blocks if nobody reads the
      * pipe.
      */
-    private static final int LONG = 1_000_000;
+    private static final int MESSAGE_LENGTH = 1_000_000;
 
     /**
      * A test program that logs a very long message and then runs {@code regent --version}. That command succeeds, so a
@@ -27,7 +27,7 @@ class LostLogTest {
     public static final class LogFlooder {
         public static void main(String[] arguments) {
             ProgramLog.start();
-            LoggerFactory.getLogger(LogFlooder.class).warn("x".repeat(LONG));
+            LoggerFactory.getLogger(LogFlooder.class).warn("x".repeat(MESSAGE_LENGTH));
             Main.main(new String[] {"--version"});
         }
     }
@@ -42,7 +42,9 @@ class LostLogTest {
                 .redirectError(standardError)
                 .start();
         try {
-            assertThat(process.waitFor(120, TimeUnit.SECONDS)).as("it ends").isTrue();
+            assertThat(process.waitFor(120, TimeUnit.SECONDS))
+                    .as("the process exits")
+                    .isTrue();
             assertThat(new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8))
                     .contains(Agent.OWN_VERSION);
             return process.exitValue();

@@ -10,14 +10,15 @@ import org.junit.jupiter.api.io.TempDir;
 class ManPageTest {
 
     @Test
-    void eachProgramHasAPageAndCompletion(@TempDir Path folder) throws Exception {
-        ManPages.main(new String[] {folder.toString()});
+    void eachProgramHasAPageAndCompletion(@TempDir Path directory) throws Exception {
+        ManPages.main(new String[] {directory.toString()});
 
-        assertThat(Files.readString(folder.resolve("regent.1")))
+        assertThat(Files.readString(directory.resolve("regent.1")))
                 .contains(".TH REGENT 1", "validate", "demo")
                 .doesNotContain("null");
-        assertThat(Files.readString(folder.resolve("regentctl.1"))).contains(".TH REGENTCTL 1", "switchover", "reinit");
-        assertThat(Files.readString(folder.resolve("regent.bash"))).contains("_complete_regent");
-        assertThat(Files.readString(folder.resolve("regentctl.bash"))).contains("switchover");
+        assertThat(Files.readString(directory.resolve("regentctl.1")))
+                .contains(".TH REGENTCTL 1", "switchover", "reinit");
+        assertThat(Files.readString(directory.resolve("regent.bash"))).contains("_complete_regent");
+        assertThat(Files.readString(directory.resolve("regentctl.bash"))).contains("switchover");
     }
 }

@@ -32,8 +32,9 @@ class PrivilegeDropTest {
     @Test
     void rootRejectsAConfigurationWritableByAnotherAccount() throws Exception {
         assumeTrue(AsUser.isRunningAsRoot(), "only root can become another user");
-        Path made = directory.resolve("made");
-        Path file = Files.writeString(directory.resolve("node.yml"), """
+        Path stateDir = directory.resolve("made");
+        Path file =
+                Files.writeString(directory.resolve("node.yml"), """
                 scope: main
                 name: node1
                 restapi: {listen: '10.0.0.1:8008'}
@@ -43,7 +44,7 @@ class PrivilegeDropTest {
                   listen: 10.0.0.1
                   data_dir: %s
                   authentication: {superuser: {username: postgres}, replication: {username: replicator}}
-                """.formatted(made, directory.resolve("data")));
+                """.formatted(stateDir, directory.resolve("data")));
         Document document = ConfigSource.read(Optional.of(file), Map.of());
         LauncherConfig config =
                 LauncherConfig.parse(document, ProviderCatalog.of(List.of(new StubProvider("zookeeper"))));
@@ -51,18 +52,18 @@ class PrivilegeDropTest {
                 file, file.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName("nobody"));
 
         for (Path source : List.of(file, directory)) {
-            PrivilegeDrop staging = new PrivilegeDrop(
+            PrivilegeDrop privilegeDrop = new PrivilegeDrop(
                     config.regent(),
                     config.postgres().directories().dataDir(),
                     config.dcs(),
                     document,
                     Optional.of(source),
                     Map.of());
-            assertThatThrownBy(staging::prepare)
+            assertThatThrownBy(privilegeDrop::prepare)
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContaining("node.yml belongs to the user nobody")
                     .hasMessageContaining("chown it to root");
         }
-        assertThat(made).doesNotExist();
+        assertThat(stateDir).doesNotExist();
     }
 }

@@ -76,9 +76,8 @@ class AllDcsClientsIT {
         Path own = Path.of(System.getProperty("java.home"));
         Optional<Path> newest = java25();
         if (newest.isEmpty()) {
-            String missing =
-                    "no JDK 25 in /usr/lib/jvm, and JAVA25_HOME is not set: all stores in one process are tried on "
-                            + own + " only";
+            String missing = "no JDK 25 in /usr/lib/jvm, and JAVA25_HOME is not set: the DCS clients are tested on "
+                    + own + " only";
             if (System.getenv("CI") != null) {
                 throw new IllegalStateException(missing + "; install one");
             }
@@ -90,7 +89,7 @@ class AllDcsClientsIT {
     @ParameterizedTest
     @MethodSource("javaHomes")
     void allDcsClientsWorkInOneProcess(Path javaHome) throws Exception {
-        System.out.println("all stores in one process on " + javaHome);
+        System.out.println("All DCS clients in one process on " + javaHome);
         useAll(javaHome);
     }
 
@@ -143,12 +142,12 @@ class AllDcsClientsIT {
         } finally {
             process.destroyForcibly();
         }
-        String said = Files.readString(log);
-        assertThat(process.exitValue()).as(said).isZero();
-        assertThat(said.lines()).contains("used jetty");
-        assertThat(said).doesNotContain("NoClassDefFoundError", "NoSuchMethodError", "ClassNotFoundException");
-        for (String store : sections.keySet()) {
-            assertThat(said.lines()).contains("used " + store);
+        String output = Files.readString(log);
+        assertThat(process.exitValue()).as(output).isZero();
+        assertThat(output.lines()).contains("used jetty");
+        assertThat(output).doesNotContain("NoClassDefFoundError", "NoSuchMethodError", "ClassNotFoundException");
+        for (String section : sections.keySet()) {
+            assertThat(output.lines()).contains("used " + section);
         }
     }
 }

@@ -70,7 +70,7 @@ public final class AllDcsClientsMain {
                 .map(ServiceLoader.Provider::get)
                 .filter(each -> each.sections().contains(section))
                 .findFirst()
-                .orElseThrow(() -> new IllegalArgumentException("no store answers for " + section));
+                .orElseThrow(() -> new IllegalArgumentException("no DCS provider handles the section " + section));
         Files.createDirectories(stateDir);
         return provider.connect(
                 new DcsConfig(section, (Map<String, Object>) settings, "n1", stateDir, Duration.ofSeconds(10)));
@@ -125,12 +125,12 @@ public final class AllDcsClientsMain {
     }
 
     private static void checkHttp(Server http) throws Exception {
-        HttpResponse<String> answer = HttpClient.newHttpClient()
+        HttpResponse<String> response = HttpClient.newHttpClient()
                 .send(
                         HttpRequest.newBuilder(URI.create(http.getURI().toString()))
                                 .build(),
                         HttpResponse.BodyHandlers.ofString());
-        require(answer.statusCode() == 200 && answer.body().equals("value"), "answered");
+        require(response.statusCode() == 200 && response.body().equals("value"), "answered");
     }
 
     private static void require(boolean holds, String what) {

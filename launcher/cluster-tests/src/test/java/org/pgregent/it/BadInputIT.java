@@ -30,9 +30,9 @@ class BadInputIT {
         harness.edit(node, mistake);
         harness.start(node);
         Process agent = harness.cluster().agent(node).orElseThrow();
-        boolean ended = agent.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        boolean exited = agent.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         String log = harness.logOf(node);
-        assertThat(ended).as(log).isTrue();
+        assertThat(exited).as(log).isTrue();
         assertThat(agent.exitValue()).as(log).isEqualTo(1);
         assertThat(log).doesNotContain("\tat org.pgregent");
         return log;
@@ -123,20 +123,20 @@ class BadInputIT {
                 ClusterHarness other = ClusterHarness.create("foreign-data-other", 1, ClusterHarness.SHORT_TTL)
                         .started()) {
             DemoNode node = one.nodes().get(0);
-            DemoNode stranger = other.nodes().get(0);
+            DemoNode foreignNode = other.nodes().get(0);
             assertThat(one.terminate(node)).isZero();
-            assertThat(other.terminate(stranger)).isZero();
-            String before = Files.readString(stranger.dataDir().resolve("PG_VERSION"));
+            assertThat(other.terminate(foreignNode)).isZero();
+            String before = Files.readString(foreignNode.dataDir().resolve("PG_VERSION"));
 
             String log = expectStartupFailure(one, config -> {
                 ClusterHarness.section(config, "postgresql")
-                        .put("data_dir", stranger.dataDir().toString());
+                        .put("data_dir", foreignNode.dataDir().toString());
                 return config;
             });
 
             assertThat(log).contains("system ID mismatch").contains("data_dir");
-            assertThat(stranger.dataDir().resolve("PG_VERSION")).hasContent(before.strip());
-            assertThat(one.isPostgresAlive(stranger)).isFalse();
+            assertThat(foreignNode.dataDir().resolve("PG_VERSION")).hasContent(before.strip());
+            assertThat(one.isPostgresAlive(foreignNode)).isFalse();
         }
     }
 

@@ -25,15 +25,15 @@ class BareMachineIT {
 
     @Test
     void theDemoInstallsWhatItNeedsAndShowsAFailover() throws Exception {
-        Result said = onBareMachine("bin/regent", "demo", "--yes", "--kill-primary");
-        assertThat(said.code()).as(said.text()).isZero();
-        assertThat(said.text()).contains("The row written before the failover is present on", "follows");
+        Result result = onBareMachine("bin/regent", "demo", "--yes", "--kill-primary");
+        assertThat(result.code()).as(result.text()).isZero();
+        assertThat(result.text()).contains("The row written before the failover is present on", "follows");
     }
 
     /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */
     @Test
     void theTestCommandsToolsAreInstalled() throws Exception {
-        Result said = onBareMachine("bash", "-c", """
+        Result result = onBareMachine("bash", "-c", """
                 set -e
                 bin/test --help
                 bin/dev/install-test-tools
@@ -45,16 +45,16 @@ class BareMachineIT {
                 consul version
                 test -z "$(ls -A /etc/postgresql /var/lib/postgresql | grep main)"
                 echo all there""");
-        assertThat(said.code()).as(said.text()).isZero();
-        assertThat(said.text()).endsWith("all there\n");
+        assertThat(result.code()).as(result.text()).isZero();
+        assertThat(result.text()).endsWith("all there\n");
     }
 
     @Test
     void withoutATerminalPrintsTheInstallCommand() throws Exception {
         for (String program : List.of("bin/regent", "bin/regentctl")) {
-            Result said = onBareMachine(program, "--help");
-            assertThat(said.code()).as(said.text()).isOne();
-            assertThat(said.text())
+            Result result = onBareMachine(program, "--help");
+            assertThat(result.code()).as(result.text()).isOne();
+            assertThat(result.text())
                     .contains(
                             "missing on this machine: openjdk-17-jdk-headless maven",
                             "To install them, run: /root/pgregent/bin/dev/install-test-tools java maven");

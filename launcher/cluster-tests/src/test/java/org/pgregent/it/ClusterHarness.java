@@ -30,7 +30,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 import org.pgregent.launcher.demo.AgentClient;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
@@ -103,11 +103,11 @@ public final class ClusterHarness implements AutoCloseable {
         try {
             long began = System.nanoTime();
             cluster.startAll();
-            long led = await("a leader", () -> client.leader().isPresent());
-            long whole = awaitAllStreaming();
+            long leaderElected = await("a leader", () -> client.leader().isPresent());
+            long allStreaming = awaitAllStreaming();
             System.out.printf(
                     "MEASURED start: leader after %.2f s, %d streaming after %.2f s%n",
-                    (led - began) / 1e9, nodes().size() - 1, (whole - began) / 1e9);
+                    (leaderElected - began) / 1e9, nodes().size() - 1, (allStreaming - began) / 1e9);
             return this;
         } catch (IOException | InterruptedException | DemoException | RuntimeException e) {
             close();
@@ -219,8 +219,8 @@ public final class ClusterHarness implements AutoCloseable {
         // Use the time at which the old primary's last write was sent, not the time at which it was acknowledged. This
         // JVM may have read the acknowledgement late, which would look like a split brain.
         assertThat(lastOld.sent() - firstNew)
-                .as("last write sent to " + old.name() + " that was acknowledged, after the first answer of "
-                        + next.name())
+                .as("last write sent to " + old.name()
+                        + " that was acknowledged, relative to the first acknowledgement by " + next.name())
                 .isNegative();
         return firstNew - lastOld.nanos();
     }
@@ -263,7 +263,7 @@ public final class ClusterHarness implements AutoCloseable {
      * time after its event.
      */
     void awaitInLog(DemoNode node, String... fragments) throws DemoException, InterruptedException, IOException {
-        await("the log of " + node.name() + " to say " + String.join(" and ", fragments), () -> {
+        await("the log of " + node.name() + " to contain " + String.join(" and ", fragments), () -> {
             String log = logOf(node);
             return Stream.of(fragments).allMatch(log::contains);
         });
@@ -297,13 +297,13 @@ public final class ClusterHarness implements AutoCloseable {
         try {
             return Waits.until(what, WAIT_TIMEOUT, cluster, condition);
         } catch (Waits.WaitTimeoutException timeout) {
-            throw new WaitRanOut(timeout.getMessage(), timeout);
+            throw new WaitTimedOut(timeout.getMessage(), timeout);
         }
     }
 
     /** Waits until a leader runs and all other nodes stream from it, according to both the DCS and PostgreSQL. */
     public long awaitAllStreaming() throws DemoException, InterruptedException, IOException {
-        return await("a leader and everybody else streaming", () -> {
+        return await("a leader with all other nodes streaming", () -> {
             Optional<Map<String, AgentClient.Member>> members = client.members();
             return members.isPresent()
                     && members.get().size() == nodes().size()
@@ -338,7 +338,7 @@ public final class ClusterHarness implements AutoCloseable {
     /** Waits until a node other than {@code old} leads and accepts writes. */
     public DemoNode awaitLeaderOtherThan(DemoNode old) throws DemoException, InterruptedException, IOException {
         DemoNode[] found = new DemoNode[1];
-        await("another leader than " + old.name(), () -> {
+        await("a leader other than " + old.name(), () -> {
             Optional<DemoNode> leader = client.leader().filter(node -> !node.equals(old));
             leader.ifPresent(node -> found[0] = node);
             return leader.isPresent() && Optional.of(false).equals(isInRecovery(leader.get()));
@@ -382,7 +382,7 @@ public final class ClusterHarness implements AutoCloseable {
     /** Repeats a query until it yields a value, and returns the first column of the first row. */
     public String awaitValue(DemoNode node, String sql) throws DemoException, InterruptedException, IOException {
         AtomicReference<String> found = new AtomicReference<>();
-        await("the answer of " + node.name() + " to " + sql, () -> {
+        await("the response of " + node.name() + " to " + sql, () -> {
             query(node, sql).ifPresent(found::set);
             return found.get() != null;
         });
@@ -398,7 +398,7 @@ public final class ClusterHarness implements AutoCloseable {
     public Map<String, Object> getJson(DemoNode node, String path)
             throws DemoException, InterruptedException, IOException {
         AtomicReference<Map<String, Object>> found = new AtomicReference<>();
-        await("the answer of " + node.name() + " to " + path, () -> {
+        await("the response of " + node.name() + " to " + path, () -> {
             client.document(node, path).ifPresent(found::set);
             return found.get() != null;
         });
@@ -408,7 +408,7 @@ public final class ClusterHarness implements AutoCloseable {
     /** Connects to PostgreSQL, retrying until it accepts the connection. Queries may take up to {@link #WAIT_TIMEOUT}. */
     public Connection login(DemoNode node) throws SQLException, DemoException, InterruptedException, IOException {
         AtomicReference<Connection> connection = new AtomicReference<>();
-        await("a login on " + node.name(), () -> {
+        await("a connection to " + node.name(), () -> {
             try {
                 connection.set(client.connect(node));
                 return true;
@@ -489,7 +489,7 @@ public final class ClusterHarness implements AutoCloseable {
         signalAgent(node, "TERM");
         Process agent = cluster.agent(node).orElseThrow();
         if (!agent.waitFor(WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
-            throw new WaitRanOut("the agent of " + node.name() + " did not end:\n" + cluster.logTail(node, 40));
+            throw new WaitTimedOut("the agent of " + node.name() + " did not exit:\n" + cluster.logTail(node, 40));
         }
         return agent.exitValue();
     }

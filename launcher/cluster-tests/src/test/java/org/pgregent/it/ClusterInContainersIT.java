@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.testkit.Docker;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 import org.testcontainers.containers.GenericContainer;
 import org.testcontainers.containers.Network;
 import org.testcontainers.containers.wait.strategy.Wait;
@@ -82,7 +82,7 @@ class ClusterInContainersIT {
         Docker.awaitReady();
         network = Network.newNetwork();
         Path jar = Path.of(System.getProperty("pgregent.jar", "../target/pgregent.jar"));
-        Path starter = Docker.script().getParent().resolveSibling("regent");
+        Path launcher = Docker.script().getParent().resolveSibling("regent");
         for (int number = 1; number <= 3; number++) {
             String name = "n" + number;
             String config = CONFIG.replace("NAME", name).replace("NUMBER", String.valueOf(number));
@@ -93,7 +93,7 @@ class ClusterInContainersIT {
                             .withNetworkAliases(name)
                             .withExposedPorts(REST, POSTGRES)
                             .withCopyFileToContainer(MountableFile.forHostPath(jar, 0644), PROGRAM + "pgregent.jar")
-                            .withCopyFileToContainer(MountableFile.forHostPath(starter, 0755), PROGRAM + "bin/regent")
+                            .withCopyFileToContainer(MountableFile.forHostPath(launcher, 0755), PROGRAM + "bin/regent")
                             .withCopyToContainer(Transferable.of(config), "/etc/pgregent.yml")
                             .withCommand(PROGRAM + "bin/regent", "/etc/pgregent.yml")
                             .waitingFor(Wait.forHttp("/patroni")
@@ -136,12 +136,13 @@ class ClusterInContainersIT {
         await("a row on the new primary", () -> tryInsert(-1));
 
         killed.getDockerClient().startContainerCmd(killed.getContainerId()).exec();
-        String itStreams = "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '%s'"
-                .formatted(old);
+        String streamingQuery =
+                "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '%s'"
+                        .formatted(old);
         await("the old primary to follow", () -> {
             List<String> primaries = nodesReturning200("/primary");
             return primaries.size() == 1
-                    && !numbers(primaries.get(0), itStreams).isEmpty();
+                    && !numbers(primaries.get(0), streamingQuery).isEmpty();
         });
     }
 
@@ -149,13 +150,13 @@ class ClusterInContainersIT {
      * Sets {@code synchronous_standby_names} in the cluster's configuration, so that the next primary has every acknowledged row.
      */
     private void enableSynchronousReplication(String primary) throws Exception {
-        HttpResponse<String> answer = http.send(
+        HttpResponse<String> response = http.send(
                 request(primary, "/config")
                         .method("PATCH", HttpRequest.BodyPublishers.ofString("""
                                 {"postgresql": {"parameters": {"synchronous_standby_names": "ANY 1 (*)"}}}"""))
                         .build(),
                 HttpResponse.BodyHandlers.ofString());
-        assertThat(answer.statusCode()).as(answer.body()).isEqualTo(200);
+        assertThat(response.statusCode()).as(response.body()).isEqualTo(200);
         await(
                 "synchronous replication",
                 () -> numbers(primary, "SELECT 1 FROM pg_stat_replication WHERE sync_state = 'quorum'")
@@ -203,9 +204,9 @@ class ClusterInContainersIT {
     }
 
     private Connection connect(String name) throws SQLException {
-        Properties login = new Properties();
-        login.putAll(Map.of("user", "postgres", "password", "secret", "connectTimeout", "10"));
-        return DriverManager.getConnection("jdbc:postgresql://" + address(name, POSTGRES) + "/postgres", login);
+        Properties properties = new Properties();
+        properties.putAll(Map.of("user", "postgres", "password", "secret", "connectTimeout", "10"));
+        return DriverManager.getConnection("jdbc:postgresql://" + address(name, POSTGRES) + "/postgres", properties);
     }
 
     private void execute(String name, String sql) throws SQLException {
@@ -221,7 +222,7 @@ class ClusterInContainersIT {
                 execute(primary, "INSERT INTO rows VALUES (" + number + ") ON CONFLICT DO NOTHING");
                 return true;
             } catch (SQLException notNow) {
-                System.out.println(primary + " takes no row: " + notNow.getMessage());
+                System.out.println(primary + " rejected the insert: " + notNow.getMessage());
             }
         }
         return false;
@@ -249,7 +250,7 @@ class ClusterInContainersIT {
         while (!condition.holds()) {
             if (System.nanoTime() - end > 0) {
                 nodes.forEach((name, node) -> System.out.println("--- " + name + "\n" + node.getLogs()));
-                throw new WaitRanOut("waited in vain for " + what);
+                throw new WaitTimedOut("waited in vain for " + what);
             }
             TimeUnit.MILLISECONDS.sleep(200);
         }

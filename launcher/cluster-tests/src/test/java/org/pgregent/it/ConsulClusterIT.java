@@ -11,8 +11,8 @@ import org.pgregent.dcs.consul.ConsulServer;
 class ConsulClusterIT extends DcsClusterContract {
 
     @Override
-    ExternalDcs open(Path folder) throws Exception {
-        ConsulServer consul = ConsulServer.start(folder.resolve("consul"), ConsulServer.Options.plain(3));
+    ExternalDcs open(Path directory) throws Exception {
+        ConsulServer consul = ConsulServer.start(directory.resolve("consul"), ConsulServer.Options.plain(3));
         return new ExternalDcs() {
             @Override
             public String provider() {

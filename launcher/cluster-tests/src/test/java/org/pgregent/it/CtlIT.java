@@ -55,11 +55,11 @@ class CtlIT {
 
     @Test
     @Order(0)
-    void checkReadsTheFileAndTheDcs(@TempDir Path folder) throws Exception {
+    void checkReadsTheFileAndTheDcs(@TempDir Path directory) throws Exception {
         assertThat(viaDcs("", "check")).isEqualTo(new Result(0, "This cluster can be migrated to pgregent.\n", ""));
         Map<String, Object> file = harness.configuration(harness.nodes().get(0));
         file.put("citus", Map.of("group", 0));
-        Path citus = Files.writeString(folder.resolve("citus.yml"), Json.spaced(file));
+        Path citus = Files.writeString(directory.resolve("citus.yml"), Json.spaced(file));
         Result refused = run(List.of("-c", citus.toString()), "", "check");
         assertThat(refused.exit()).isEqualTo(1);
         assertThat(refused.stdout()).startsWith("This cluster cannot be migrated to pgregent yet:\n  citus.group ");
@@ -75,7 +75,7 @@ class CtlIT {
         // Compare the tables without WAL positions, which change constantly.
         String[] arguments = {"list", "-f", "tsv"};
         AtomicReference<String> table = new AtomicReference<>();
-        harness.await("the same by a member and by the store", () -> {
+        harness.await("the same output from the REST API and from the DCS", () -> {
             table.set(withoutPositions(viaRestApi("", arguments).stdout()));
             return table.get().equals(withoutPositions(viaDcs("", arguments).stdout()));
         });
@@ -131,14 +131,14 @@ class CtlIT {
         Result declined = viaDcs("\n" + next.name() + "\n\nn\n", "switchover");
         assertThat(declined.exit()).isEqualTo(1);
         assertThat(declined.stderr()).isEqualTo("Error: Aborting switchover\n");
-        assertThat(SwitchoverIT.handOver(harness, () -> viaRestApi(
+        assertThat(SwitchoverIT.requestHandover(harness, () -> viaRestApi(
                                 "", "switchover", "--leader", leader.name(), "--candidate", next.name(), "--force")
                         .toString()))
                 .contains("Successfully switched over to \"" + next.name() + "\"");
         harness.awaitAllStreaming();
         assertThat(harness.leader()).isEqualTo(next);
         harness.await(
-                "its line in the history",
+                "the switchover in the history",
                 () -> viaDcs("", "history", "-f", "tsv").stdout().contains("\t" + next.name() + "\n"));
     }
 
@@ -155,7 +155,8 @@ class CtlIT {
                         .stdout())
                 .endsWith("Success: restart scheduled on member " + name + "\n");
         harness.await(
-                "the schedule in the table", () -> viaDcs("", "list").stdout().contains("2037-01-01T00:00:00+00:00"));
+                "the scheduled restart in the member list",
+                () -> viaDcs("", "list").stdout().contains("2037-01-01T00:00:00+00:00"));
         assertThat(viaDcs("", "flush", "demo", name, "restart", "--force").stdout())
                 .endsWith("Success: flush scheduled restart for member " + name + "\n");
         assertThat(viaDcs("y\n", "reload", "demo", name).stdout()).contains(" member " + name);

@@ -45,7 +45,7 @@ final class CtlProgram {
                 typed.write(input.getBytes(StandardCharsets.UTF_8));
             }
             assertThat(process.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
-                    .as(String.join(" ", arguments) + " ends")
+                    .as(String.join(" ", arguments) + " exits")
                     .isTrue();
             return new Result(process.exitValue(), Files.readString(out), Files.readString(err));
         } finally {

@@ -45,7 +45,7 @@ class DcsBadDaysIT {
             assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
                     .isEqualTo(started);
             assertThat(harness.logOf(primary))
-                    .as("a round would keep the standbys from leading for 300 s")
+                    .as("a failsafe request would block the promotion of the standbys for 300 s")
                     .doesNotContain("failsafe mode: asking");
 
             harness.freezeAgent(primary);
@@ -102,12 +102,12 @@ class DcsBadDaysIT {
 
     @Test
     void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
-        Path names = Files.writeString(directory.resolve("hosts"), "127.0.0.1 localhost dcs.test\n");
+        Path hostsFile = Files.writeString(directory.resolve("hosts"), "127.0.0.1 localhost dcs.test\n");
         Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
         // Make the agent's JVM resolve host names only from this file, without caching.
         DemoNode.Host host = new DemoNode.Host(
                 "127.0.0.1",
-                List.of("env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0 -Djdk.net.hosts.file=" + names));
+                List.of("env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0 -Djdk.net.hosts.file=" + hostsFile));
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = ClusterHarness.create("no-dns", List.of(host), DEFAULTS)
                         // Set use_proxies so that the agent keeps using the host name. Otherwise it would learn etcd's
@@ -124,7 +124,7 @@ class DcsBadDaysIT {
             String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
             harness.startWriters();
 
-            Files.writeString(names, "127.0.0.1 localhost\n");
+            Files.writeString(hostsFile, "127.0.0.1 localhost\n");
             etcd.kill(0);
             etcd.start(0);
 

@@ -48,14 +48,14 @@ abstract class DcsClusterContract {
             new ObjectMapper().configure(SerializationFeature.ORDER_MAP_ENTRIES_BY_KEYS, true);
 
     @TempDir
-    Path folder;
+    Path tempDir;
 
-    abstract ExternalDcs open(Path folder) throws Exception;
+    abstract ExternalDcs open(Path directory) throws Exception;
 
-    ClusterHarness cluster(ExternalDcs store) throws Exception {
+    ClusterHarness cluster(ExternalDcs externalDcs) throws Exception {
         // Use the settings of the recorded Patroni cluster, so that the output of show-config can be compared.
-        return ClusterHarness.create(store.section() + "-life", 3, TIMERS)
-                .withDcs(store.section(), store.settings())
+        return ClusterHarness.create(externalDcs.section() + "-life", 3, TIMERS)
+                .withDcs(externalDcs.section(), externalDcs.settings())
                 .withDynamic("maximum_lag_on_failover", 1048576)
                 .withDynamic(
                         "postgresql",
@@ -69,11 +69,11 @@ abstract class DcsClusterContract {
 
     @Test
     void matchesPatroniAndSurvivesFailoversAndDcsOutages() throws Exception {
-        try (ExternalDcs store = open(folder);
-                ClusterHarness harness = cluster(store)) {
-            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
+        try (ExternalDcs externalDcs = open(tempDir);
+                ClusterHarness harness = cluster(externalDcs)) {
+            PatroniCtl ctl = new PatroniCtl(tempDir.resolve("ctl"), "demo", externalDcs);
             DemoNode first = harness.leader();
-            assertDcsKeysMatchPatroni(harness, store, first);
+            assertDcsKeysMatchPatroni(harness, externalDcs, first);
             assertCtlOutputMatchesPatroni(harness, ctl, first);
 
             harness.startWriters();
@@ -102,11 +102,11 @@ abstract class DcsClusterContract {
             assertThat(ctl.run("list", "-f", "tsv").lines()).hasSize(4);
 
             checkManagementCommands(harness, ctl);
-            survivesDcsOutages(harness, store);
+            survivesDcsOutages(harness, externalDcs);
         }
     }
 
-    private void assertDcsKeysMatchPatroni(ClusterHarness harness, ExternalDcs store, DemoNode leader)
+    private void assertDcsKeysMatchPatroni(ClusterHarness harness, ExternalDcs externalDcs, DemoNode leader)
             throws Exception {
         Map<String, String> expected = new LinkedHashMap<>();
         JsonNode captured = JSON.readTree(captured("01-three-nodes-store.json"));
@@ -118,8 +118,8 @@ abstract class DcsClusterContract {
         List<String> others =
                 harness.nodesExcept(leader).stream().map(DemoNode::name).toList();
         Map<String, String> last = new LinkedHashMap<>();
-        try (Dcs dcs = connect(store, folder.resolve("onlooker"))) {
-            settle(harness, "the keys and values that Patroni would have written", () -> {
+        try (Dcs dcs = connect(externalDcs, tempDir.resolve("onlooker"))) {
+            settle(harness, "the DCS keys and values to match Patroni's", () -> {
                 try {
                     DcsSnapshot all = dcs.readAll("/service/demo", Duration.ofSeconds(20));
                     Map<String, String> found = new LinkedHashMap<>();
@@ -162,15 +162,15 @@ abstract class DcsClusterContract {
         }
     }
 
-    static Dcs connect(ExternalDcs store, Path stateDir) throws Exception {
+    static Dcs connect(ExternalDcs externalDcs, Path stateDir) throws Exception {
         DcsProvider provider = ServiceLoader.load(DcsProvider.class).stream()
                 .map(ServiceLoader.Provider::get)
-                .filter(p -> p.name().equals(store.provider()))
+                .filter(p -> p.name().equals(externalDcs.provider()))
                 .findFirst()
                 .orElseThrow();
         return provider.connect(new DcsConfig(
-                store.section(),
-                store.settings(),
+                externalDcs.section(),
+                externalDcs.settings(),
                 "onlooker",
                 Files.createDirectories(stateDir),
                 Duration.ofSeconds(20)));
@@ -187,7 +187,7 @@ abstract class DcsClusterContract {
     private static void awaitCtlOutput(
             String expected, ClusterHarness harness, PatroniCtl ctl, String command, DemoNode leader) throws Exception {
         String[] last = new String[1];
-        settle(harness, "patronictl " + command + " as captured", () -> {
+        settle(harness, "patronictl " + command + " to match the recorded output", () -> {
             last[0] = normalize(harness, leader, ctl.run(command));
             return last[0].equals(expected);
         });
@@ -200,7 +200,7 @@ abstract class DcsClusterContract {
      */
     void checkManagementCommands(ClusterHarness harness, PatroniCtl ctl) throws Exception {}
 
-    private static void survivesDcsOutages(ClusterHarness harness, ExternalDcs store) throws Exception {
+    private static void survivesDcsOutages(ClusterHarness harness, ExternalDcs externalDcs) throws Exception {
         DemoNode leader = harness.leader();
         harness.awaitWritesOn(leader, System.nanoTime());
 
@@ -208,33 +208,33 @@ abstract class DcsClusterContract {
         // running. On a slow machine the lease may expire; the old primary must then stop accepting writes before
         // another node is promoted.
         long restarted = System.nanoTime();
-        store.restart();
+        externalDcs.restart();
         DemoNode holder = awaitWritableNode(harness, System.nanoTime() + TimeUnit.SECONDS.toNanos(20));
         System.out.printf(
                 "MEASURED %s restarted: %s%n",
-                store.section(), holder.equals(leader) ? "the primary went on" : "another node leads");
+                externalDcs.section(), holder.equals(leader) ? "the primary went on" : "another node leads");
         if (!holder.equals(leader)) {
             harness.assertNoSplitBrain(leader, holder, restarted);
         }
         for (DemoNode node : harness.nodesExcept(holder)) {
             assertThat(node.equals(leader)
                             || harness.writer(node).firstAfter(restarted).isEmpty())
-                    .as("no third node takes writes, such as " + node.name())
+                    .as("no writes were accepted by the uninvolved node " + node.name())
                     .isTrue();
         }
         harness.awaitAllStreaming();
 
-        store.freeze();
+        externalDcs.freeze();
         // Record the time only after all DCS servers are frozen. Until then the leader may still renew its lease, so
         // only from now on is the lease certain to expire within one ttl.
         long frozen = System.nanoTime();
         TimeUnit.SECONDS.sleep(20);
-        harness.await("nobody takes writes", () -> harness.nodes().stream()
+        harness.await("all nodes to stop accepting writes", () -> harness.nodes().stream()
                 .noneMatch(node -> harness.isInRecovery(node).equals(Optional.of(false))));
         assertThat(harness.writer(holder).last().orElseThrow().sent())
-                .as("when the last acknowledged write was sent, against the end of the lease")
+                .as("the send time of the last acknowledged write, compared with the lease expiry")
                 .isLessThan(frozen + TimeUnit.SECONDS.toNanos(20));
-        store.thaw();
+        externalDcs.thaw();
         awaitWritableNode(harness, System.nanoTime());
         harness.awaitAllStreaming();
     }
@@ -242,7 +242,7 @@ abstract class DcsClusterContract {
     /** Waits until some node acknowledges a write after the given {@code nanoTime}, and returns that node. */
     private static DemoNode awaitWritableNode(ClusterHarness harness, long since) throws Exception {
         DemoNode[] found = new DemoNode[1];
-        harness.await("somebody takes writes", () -> harness.nodes().stream()
+        harness.await("a node to accept writes", () -> harness.nodes().stream()
                 .filter(node -> harness.writer(node).firstAfter(since).isPresent())
                 .findFirst()
                 .map(node -> found[0] = node)
@@ -281,9 +281,9 @@ abstract class DcsClusterContract {
         String shape = normalize(value.replaceAll(",\"regent_version\":\"[^\"]+\"", ""), leader, one, other)
                 .replaceAll("\\d+", "N");
         if (key.endsWith("/status")) {
-            List<String> words = new ArrayList<>(List.of(shape.split("[{},\\[\\]]+")));
-            words.sort(null);
-            return String.join(",", words);
+            List<String> tokens = new ArrayList<>(List.of(shape.split("[{},\\[\\]]+")));
+            tokens.sort(null);
+            return String.join(",", tokens);
         }
         return shape;
     }

@@ -13,7 +13,7 @@ import org.pgregent.launcher.demo.DemoNode;
 public class EtcdClusterIT extends DcsClusterContract {
 
     @Override
-    public ExternalDcs open(Path folder) throws Exception {
+    public ExternalDcs open(Path directory) throws Exception {
         EtcdServer etcd = EtcdServer.start(EtcdServer.Setup.of(3));
         return new ExternalDcs() {
             @Override
@@ -74,7 +74,8 @@ public class EtcdClusterIT extends DcsClusterContract {
         assertThat(ctl.run("switchover", "--force", "--scheduled", "2037-01-01T00:00:00+00:00"))
                 .contains("Switchover scheduled");
         assertThat(ctl.run("flush", "demo", "switchover", "--force")).contains("Success: scheduled switchover deleted");
-        assertThat(SwitchoverIT.handOver(harness, () -> ctl.run("failover", "--force", "--candidate", leader.name())))
+        assertThat(SwitchoverIT.requestHandover(
+                        harness, () -> ctl.run("failover", "--force", "--candidate", leader.name())))
                 .contains("Successfully failed over to \"" + leader.name() + "\"");
         harness.awaitAllStreaming();
         assertThat(harness.leader()).isEqualTo(leader);
@@ -100,7 +101,7 @@ public class EtcdClusterIT extends DcsClusterContract {
         assertThat(ctl.run("reinit", "demo", name, "--force", "--wait"))
                 .contains("Success: reinitialize for member " + name)
                 .contains("Reinitialize is completed on: " + name);
-        harness.await("the old folder to be gone", () -> !Files.exists(marker));
+        harness.await("the old data directory to be removed", () -> !Files.exists(marker));
         harness.awaitAllStreaming();
     }
 }

@@ -10,14 +10,14 @@ import org.pgregent.dcs.kubernetes.ApiServer;
 /** A Kubernetes API server with a pod object for each test node. The agents run as local processes, not in pods. */
 public record ExternalKubernetes(ApiServer server, Map<String, Object> settings) implements ExternalDcs {
 
-    public static ExternalKubernetes open(Path folder, boolean endpoints) throws Exception {
-        return open(folder, endpoints, 3);
+    public static ExternalKubernetes open(Path directory, boolean endpoints) throws Exception {
+        return open(directory, endpoints, 3);
     }
 
-    static ExternalKubernetes open(Path folder, boolean endpoints, int pods) throws Exception {
+    static ExternalKubernetes open(Path directory, boolean endpoints, int pods) throws Exception {
         // The agents may run as another user, who must be able to read the kubeconfig file.
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-        ApiServer server = ApiServer.start(folder.resolve("kubernetes"));
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        ApiServer server = ApiServer.start(directory.resolve("kubernetes"));
         for (int i = 1; i <= pods; i++) {
             server.addPod("n" + i, "10.1.0." + i, Map.of("application", "patroni", "cluster-name", "demo"));
         }

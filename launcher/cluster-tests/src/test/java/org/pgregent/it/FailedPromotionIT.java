@@ -74,15 +74,19 @@ class FailedPromotionIT {
             }
             harness.killAgentAndPostgres(old);
             DemoNode hanging = awaitPromotionOn(harness, replicas);
-            harness.await("the order", () -> Files.exists(hanging.stateDir().resolve("promoting")));
-            long asked = harness.postmasterPid(hanging).orElseThrow();
+            harness.await(
+                    "the promotion marker file",
+                    () -> Files.exists(hanging.stateDir().resolve("promoting")));
+            long promotingPostmaster = harness.postmasterPid(hanging).orElseThrow();
             harness.killAgent(hanging);
             harness.killGuard(hanging);
 
             // Restart the agent on the node whose promotion hangs. Its guard process is dead and no other node can take
             // over, so only this agent can stop the PostgreSQL that is being promoted.
             harness.start(hanging);
-            harness.await("the one that was asked is stopped", () -> ClusterHarness.isDead(asked));
+            harness.await(
+                    "the postmaster with the pending promotion to exit",
+                    () -> ClusterHarness.isDead(promotingPostmaster));
 
             for (DemoNode replica : harness.nodesExcept(old)) {
                 NodeSignals.toPostgresChild(replica, "startup", "CONT");

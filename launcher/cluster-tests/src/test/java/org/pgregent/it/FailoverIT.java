@@ -36,7 +36,7 @@ class FailoverIT {
             harness.assertNoSplitBrain(old, next);
             long lastOld = harness.writer(old).last().orElseThrow().nanos();
             long firstNew = harness.writer(next).acks().get(0).nanos();
-            harness.await("the new primary's word", () -> harness.status(next, "/primary")
+            harness.await("200 from /primary on the new primary", () -> harness.status(next, "/primary")
                     .equals(Optional.of(200)));
             System.out.printf(
                     "MEASURED agent and PostgreSQL killed: no writes for %.2f s%n", (firstNew - killed) / 1e9);
@@ -51,8 +51,8 @@ class FailoverIT {
             harness.awaitAllStreaming();
             proxy.awaitRoutes(next, List.of(old, third));
             assertThat(harness.isStandby(old)).isTrue();
-            harness.await(
-                    "the old one's word", () -> harness.status(old, "/replica").equals(Optional.of(200)));
+            harness.await("200 from /replica on the old primary", () -> harness.status(old, "/replica")
+                    .equals(Optional.of(200)));
             assertThat(writers.stream()
                             .filter(writer -> !writer.acks().isEmpty())
                             .map(DirectWriter::node))
@@ -63,7 +63,7 @@ class FailoverIT {
             harness.await("the new rows on " + old.name(), () -> harness.query(
                             old, "SELECT 1 FROM acks WHERE node = '" + ack.node() + "' AND number = " + ack.number())
                     .isPresent());
-            aTerminatedAgentHandsOverAndExitsWithZero(harness, next);
+            aTerminatedAgentFailsOverAndExitsWithZero(harness, next);
         }
     }
 
@@ -71,7 +71,7 @@ class FailoverIT {
      * On a clean shutdown the agent releases the leader key at once, so the failover does not wait for the lease to
      * expire.
      */
-    private static void aTerminatedAgentHandsOverAndExitsWithZero(ClusterHarness harness, DemoNode old)
+    private static void aTerminatedAgentFailsOverAndExitsWithZero(ClusterHarness harness, DemoNode old)
             throws Exception {
         long terminated = System.nanoTime();
         assertThat(harness.terminate(old)).isZero();

@@ -29,17 +29,17 @@ class FailsafeIT {
             "continue to run as a leader because failsafe mode is enabled and all members are accessible";
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void onEtcd() throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = cluster("failsafe", 3, store).started()) {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = cluster("failsafe", 3, dcs).started()) {
             harness.startWriters();
-            writesContinueDuringADcsOutage(harness, store);
+            writesContinueDuringADcsOutage(harness, dcs);
             requestsAreChecked(harness);
-            theLeaderDemotesIfAMemberIsUnreachable(harness, store);
-            theLeadersAgentIsFrozen(harness, store);
+            theLeaderDemotesIfAMemberIsUnreachable(harness, dcs);
+            theLeadersAgentIsFrozen(harness, dcs);
         }
     }
 
@@ -49,17 +49,17 @@ class FailsafeIT {
      */
     @Test
     void onZooKeeper() throws Exception {
-        try (ExternalDcs store = new ZooKeeperClusterIT().open(folder);
-                ClusterHarness harness = cluster("failsafe-zookeeper", 2, store).started()) {
+        try (ExternalDcs dcs = new ZooKeeperClusterIT().open(directory);
+                ClusterHarness harness = cluster("failsafe-zookeeper", 2, dcs).started()) {
             harness.startWriters();
-            writesContinueDuringADcsOutage(harness, store);
+            writesContinueDuringADcsOutage(harness, dcs);
         }
     }
 
     @Test
     void withPatroniAsLeaderAndAsReplica() throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = cluster("failsafe-mixed", 2, store)) {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = cluster("failsafe-mixed", 2, dcs)) {
             for (DemoNode node : harness.nodes()) {
                 harness.edit(node, config -> {
                     ClusterHarness.section(config, "restapi")
@@ -75,26 +75,26 @@ class FailsafeIT {
                 harness.awaitAllStreaming();
                 harness.startWriters();
                 assertThat(post(ours, patroni.node().name())).startsWith("401 ");
-                writesContinueDuringADcsOutage(harness, store);
+                writesContinueDuringADcsOutage(harness, dcs);
 
                 long since = System.nanoTime();
                 CtlInProcess.run(
                         "-c", ours.configFile().toString(), "switchover", "--force", "--candidate", ours.name());
                 harness.awaitWritesOn(ours, since);
                 harness.assertNoSplitBrain(patroni.node(), ours, since);
-                writesContinueDuringADcsOutage(harness, store);
+                writesContinueDuringADcsOutage(harness, dcs);
             }
         }
     }
 
-    private static ClusterHarness cluster(String name, int size, ExternalDcs store) throws Exception {
+    private static ClusterHarness cluster(String name, int size, ExternalDcs dcs) throws Exception {
         return ClusterHarness.create(name, size, TIMERS)
                 .withDynamic("failsafe_mode", true)
-                .withDcs(store.section(), store.settings());
+                .withDcs(dcs.section(), dcs.settings());
     }
 
     /**
-     * Waits until every node has a /failsafe key that lists all members in Patroni's format, and returns the leader.
+     * Waits until {@code GET /failsafe} on every node lists all members in Patroni's format, and returns the leader.
      */
     private static DemoNode awaitFailsafeKey(ClusterHarness harness) throws Exception {
         harness.awaitAllStreaming();
@@ -119,18 +119,18 @@ class FailsafeIT {
                 .isPresent();
     }
 
-    private static void freeze(ClusterHarness harness, ExternalDcs store, DemoNode leader) throws Exception {
-        store.freeze();
+    private static void freeze(ClusterHarness harness, ExternalDcs dcs, DemoNode leader) throws Exception {
+        dcs.freeze();
         long since = System.nanoTime();
         long active = harness.await("failsafe mode on the primary", () -> isActive(harness, leader));
         System.out.printf("MEASURED failsafe: active on %s after %.1f s%n", leader.name(), (active - since) / 1e9);
     }
 
-    private static void writesContinueDuringADcsOutage(ClusterHarness harness, ExternalDcs store) throws Exception {
+    private static void writesContinueDuringADcsOutage(ClusterHarness harness, ExternalDcs dcs) throws Exception {
         DemoNode leader = awaitFailsafeKey(harness);
         String started = harness.awaitValue(leader, OperationsIT.START_TIME_QUERY);
         long since = System.nanoTime();
-        freeze(harness, store, leader);
+        freeze(harness, dcs, leader);
         harness.awaitWritesOn(leader, since + TimeUnit.SECONDS.toNanos(40));
         harness.awaitInLog(leader, CONTINUES_AS_LEADER);
         harness.await(
@@ -139,7 +139,7 @@ class FailsafeIT {
             assertThat(SwitchoverIT.request(node, "GET", "/metrics", ""))
                     .containsPattern("patroni_failsafe_mode_is_active\\{.*} 1");
         }
-        store.thaw();
+        dcs.thaw();
         harness.await("the end of failsafe mode", () -> !isActive(harness, leader));
         assertThat(awaitFailsafeKey(harness)).isEqualTo(leader);
         assertThat(harness.awaitValue(leader, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
@@ -150,8 +150,7 @@ class FailsafeIT {
         List<DirectWriter.Ack> acks =
                 writer.acks().stream().filter(ack -> ack.sent() - since > 0).toList();
         long sent = acks.get(acks.size() - 1).number() - acks.get(0).number() + 1;
-        System.out.printf(
-                "MEASURED failsafe: %d of %d writes acknowledged on %s%n", acks.size(), sent, store.provider());
+        System.out.printf("MEASURED failsafe: %d of %d writes acknowledged on %s%n", acks.size(), sent, dcs.provider());
     }
 
     private static String post(DemoNode node, String name) throws Exception {
@@ -167,21 +166,21 @@ class FailsafeIT {
         assertThat(post(replica, leader.name())).isEqualTo("200 Accepted");
         harness.killAgent(replica);
         harness.start(replica);
-        harness.await("the acceptance after a restart", () -> isActive(harness, replica));
+        harness.await("failsafe mode to be still active after the agent restart", () -> isActive(harness, replica));
     }
 
-    private static void theLeaderDemotesIfAMemberIsUnreachable(ClusterHarness harness, ExternalDcs store)
+    private static void theLeaderDemotesIfAMemberIsUnreachable(ClusterHarness harness, ExternalDcs dcs)
             throws Exception {
         DemoNode leader = awaitFailsafeKey(harness);
         DemoNode replica = harness.nodesExcept(leader).get(0);
-        freeze(harness, store, leader);
+        freeze(harness, dcs, leader);
         harness.killAgent(replica);
         long since = System.nanoTime();
         long demoted = harness.await(
                 "a read-only former primary", () -> harness.isInRecovery(leader).orElse(false));
         System.out.printf("MEASURED failsafe: read-only %.1f s after a member was killed%n", (demoted - since) / 1e9);
         harness.awaitInLog(leader, "demoted self because DCS is not accessible and I was a leader");
-        store.thaw();
+        dcs.thaw();
         harness.start(replica);
     }
 
@@ -190,13 +189,13 @@ class FailsafeIT {
      * restores the DCS. Each standby that accepted the leader's {@code POST /failsafe} refrains from promotion for a
      * limited time. The guard process must kill the old primary before that time ends.
      */
-    private static void theLeadersAgentIsFrozen(ClusterHarness harness, ExternalDcs store) throws Exception {
+    private static void theLeadersAgentIsFrozen(ClusterHarness harness, ExternalDcs dcs) throws Exception {
         DemoNode leader = awaitFailsafeKey(harness);
         long since = System.nanoTime();
-        freeze(harness, store, leader);
+        freeze(harness, dcs, leader);
         harness.awaitWritesOn(leader, since + TimeUnit.SECONDS.toNanos(TIMERS.ttl() + 5));
         harness.freezeAgent(leader);
-        store.thaw();
+        dcs.thaw();
         DemoNode next = harness.awaitLeaderOtherThan(leader);
         harness.awaitWritesOn(next, since);
         harness.assertNoSplitBrain(leader, next, since);

@@ -167,19 +167,19 @@ class FilesBadDaysIT extends SharedCluster {
     @Test
     void theDiskOfAStandbyIsFullForAWhile() throws Exception {
         harness.terminate(standby);
-        Path place = Files.createDirectory(standby.directory().resolve("disk"));
-        try (SmallDisk disk = SmallDisk.at(place, "400m")) {
+        Path mountPoint = Files.createDirectory(standby.directory().resolve("disk"));
+        try (SmallDisk disk = SmallDisk.at(mountPoint, "400m")) {
             shell(standby, "mv data disk && ln -s disk/data data");
             harness.start(standby);
             awaitHealthy();
 
-            disk.fill(place.resolve("filler"));
+            disk.fill(mountPoint.resolve("filler"));
             awaitInLogAfter(
                     standby,
                     () -> harness.execute(primary, "CREATE TABLE big AS SELECT generate_series(1, 100000)"),
                     "Check free disk space");
             assertPrimaryUndisturbed();
-            Files.delete(place.resolve("filler"));
+            Files.delete(mountPoint.resolve("filler"));
 
             awaitHealthy();
             harness.terminate(standby);

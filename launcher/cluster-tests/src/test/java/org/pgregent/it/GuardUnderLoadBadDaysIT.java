@@ -55,8 +55,7 @@ class GuardUnderLoadBadDaysIT {
     }
 
     /**
-     * Checks that no commit succeeds after the lease expires, even if a fast shutdown has begun but not finished. With
-     * thousands of backends a fast shutdown is slow: those that are exiting take CPU time from the postmaster while it
+     * Checks that no commit succeeds after the lease expires, even if a fast shutdown has begun but not finished. With thousands of backends a fast shutdown is slow, because the exiting backends take CPU time from the postmaster while it
      * is still signalling the rest.
      */
     @ParameterizedTest
@@ -91,7 +90,7 @@ class GuardUnderLoadBadDaysIT {
             }
 
             long lastCommit = Math.max(writers.get(0).get(), writers.get(1).get());
-            harness.await("the end of PostgreSQL", () -> ClusterHarness.isDead(postmaster));
+            harness.await("the postmaster to exit", () -> ClusterHarness.isDead(postmaster));
             System.out.printf(
                     "MEASURED ttl %d, %d backends, %d busy%s: last commit acknowledged at D%+d ms, postmaster gone at D%+d ms%n",
                     TTL,
@@ -154,17 +153,16 @@ class GuardUnderLoadBadDaysIT {
     }
 
     /**
-     * Asks the guard process by which time (in ms of uptime) it will have killed PostgreSQL. The test can use the
-     * guard's named pipes for this, because the agent, their usual user, is frozen.
+     * Asks the guard process by which time (in ms of uptime) it will have killed PostgreSQL. Normally only the agent uses the guard's named pipes; the test can use them because the agent is frozen.
      */
     private static long deadlineOfTheGuard(DemoNode node) throws Exception {
         Path guard = node.stateDir().resolve("guard");
-        try (RandomAccessFile answers =
+        try (RandomAccessFile responses =
                 new RandomAccessFile(guard.resolve("answers").toFile(), "rw")) {
             Files.writeString(guard.resolve("commands"), "ping 0\n");
-            String line = answers.readLine();
+            String line = responses.readLine();
             while (!line.startsWith("ok 0 ")) {
-                line = answers.readLine();
+                line = responses.readLine();
             }
             return Long.parseLong(line.split(" ")[2]);
         }

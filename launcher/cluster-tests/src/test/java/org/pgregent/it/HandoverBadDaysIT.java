@@ -48,7 +48,8 @@ class HandoverBadDaysIT {
     }
 
     private static String failOver(ClusterHarness harness, DemoNode leader, DemoNode candidate) throws Exception {
-        return SwitchoverIT.handOver(harness, leader, "/failover", "{\"candidate\": \"" + candidate.name() + "\"}");
+        return SwitchoverIT.requestHandover(
+                harness, leader, "/failover", "{\"candidate\": \"" + candidate.name() + "\"}");
     }
 
     private static String switchOver(DemoNode leader, DemoNode candidate) throws Exception {
@@ -88,14 +89,14 @@ class HandoverBadDaysIT {
                     .contains("exceeds maximum replication lag");
 
             int logged = harness.logOf(primary).length();
-            FutureTask<String> answer = new FutureTask<>(() -> switchOver(primary, standby));
-            new Thread(answer).start();
-            // A second query shows that the leader has seen the lag and has not given up.
+            FutureTask<String> response = new FutureTask<>(() -> switchOver(primary, standby));
+            new Thread(response).start();
+            // Wait until the leader has queried the candidate twice. That shows that it saw the lag and is retrying.
             harness.await(
                     "the leader to wait",
                     () -> harness.logOf(primary).substring(logged).split("switchover: querying").length > 2);
             ClusterHarness.signal("CONT", receiver);
-            assertThat(answer.get()).startsWith("200");
+            assertThat(response.get()).startsWith("200");
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(standby);
         }
     }

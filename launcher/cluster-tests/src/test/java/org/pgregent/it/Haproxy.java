@@ -67,12 +67,13 @@ final class Haproxy implements AutoCloseable {
                         .formatted(node.name(), node.postgresPort(), node.restPort()))
                 .collect(Collectors.joining("\n"));
         List<Integer> ports = FreePorts.take(2);
-        Path folder = harness.cluster().directory();
+        Path directory = harness.cluster().directory();
         Path file = Files.writeString(
-                folder.resolve("haproxy.cfg"), CONFIGURATION.formatted(ports.get(0), servers, ports.get(1), servers));
+                directory.resolve("haproxy.cfg"),
+                CONFIGURATION.formatted(ports.get(0), servers, ports.get(1), servers));
         Process process = new ProcessBuilder(program.toString(), "-db", "-f", file.toString())
                 .redirectErrorStream(true)
-                .redirectOutput(folder.resolve("haproxy.log").toFile())
+                .redirectOutput(directory.resolve("haproxy.log").toFile())
                 .start();
         return new Haproxy(harness, process, ports.get(0), ports.get(1));
     }
@@ -82,9 +83,9 @@ final class Haproxy implements AutoCloseable {
             throws DemoException, InterruptedException, IOException {
         Set<Integer> wanted =
                 replicas.stream().map(DemoNode::postgresPort).collect(Collectors.toCollection(TreeSet::new));
-        harness.await("HAProxy sends writes to " + primary.name(), () -> servedBy(writes)
+        harness.await("HAProxy to route writes to " + primary.name(), () -> servedBy(writes)
                 .equals(Optional.of(primary.postgresPort())));
-        harness.await("HAProxy sends reads to " + replicas, () -> {
+        harness.await("HAProxy to route reads to " + replicas, () -> {
             Set<Integer> found = new TreeSet<>();
             // HAProxy balances round-robin, so this loop reaches each replica at least twice.
             for (int i = 0; i < 2 * harness.nodes().size(); i++) {
@@ -99,13 +100,13 @@ final class Haproxy implements AutoCloseable {
      * fails.
      */
     private Optional<Integer> servedBy(int port) {
-        Properties login = new Properties();
-        login.setProperty("user", "postgres");
-        login.setProperty("password", harness.cluster().password());
-        login.setProperty("loginTimeout", "10");
-        login.setProperty("socketTimeout", "10");
+        Properties properties = new Properties();
+        properties.setProperty("user", "postgres");
+        properties.setProperty("password", harness.cluster().password());
+        properties.setProperty("loginTimeout", "10");
+        properties.setProperty("socketTimeout", "10");
         try (Connection connection =
-                        DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + port + "/postgres", login);
+                        DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + port + "/postgres", properties);
                 Statement statement = connection.createStatement();
                 ResultSet rows = statement.executeQuery("SELECT inet_server_port()")) {
             return rows.next() ? Optional.of(rows.getInt(1)) : Optional.empty();

@@ -42,18 +42,18 @@ class KubernetesClusterIT extends DcsClusterContract {
             ".*/(uid|resourceVersion|ip|initialize|optime|slots/.*|.*_url|.*_lsn|xlog_location|history/1|acquireTime|renewTime|history/3)");
 
     @Override
-    ExternalDcs open(Path folder) throws Exception {
-        return ExternalKubernetes.open(folder, true);
+    ExternalDcs open(Path directory) throws Exception {
+        return ExternalKubernetes.open(directory, true);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"endpoints", "configmaps"})
     void objectsMatchThoseRecordedFromPatroni(String kind) throws Exception {
-        try (ExternalKubernetes store = ExternalKubernetes.open(folder, kind.equals("endpoints"));
-                ClusterHarness harness = cluster(store)) {
+        try (ExternalKubernetes kubernetes = ExternalKubernetes.open(tempDir, kind.equals("endpoints"));
+                ClusterHarness harness = cluster(kubernetes)) {
             DemoNode first = harness.leader();
             List<DemoNode> others = new ArrayList<>(harness.nodesExcept(first));
-            compare(store, kind, "01-three-nodes", first, others);
+            compare(kubernetes, kind, "01-three-nodes", first, others);
 
             SyncSteps.patch(harness, "{\"synchronous_mode\":true}");
             DemoNode standby = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
@@ -62,14 +62,14 @@ class KubernetesClusterIT extends DcsClusterContract {
                     .asText();
             others.remove(standby);
             others.add(captured.equals("n1") ? 0 : 1, standby);
-            compare(store, kind, "02-synchronous", first, others);
+            compare(kubernetes, kind, "02-synchronous", first, others);
 
             SyncSteps.patch(
                     harness,
                     "{\"synchronous_mode\":null,\"failsafe_mode\":true,\"slots\":{\"perm\":{\"type\":\"physical\"}}}");
-            compare(store, kind, "03-failsafe-and-permanent-slot", first, others);
+            compare(kubernetes, kind, "03-failsafe-and-permanent-slot", first, others);
 
-            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
+            PatroniCtl ctl = new PatroniCtl(tempDir.resolve("ctl"), "demo", kubernetes);
             ctl.run(
                     "switchover",
                     "--force",
@@ -77,29 +77,30 @@ class KubernetesClusterIT extends DcsClusterContract {
                     others.get(0).name(),
                     "--scheduled",
                     "2037-01-01T00:00:00+00:00");
-            compare(store, kind, "04-scheduled", first, others);
+            compare(kubernetes, kind, "04-scheduled", first, others);
 
             ctl.run("flush", "demo", "switchover", "--force");
             ctl.switchOver(harness, others.get(0));
-            compare(store, kind, "05-after-switchover", first, others);
+            compare(kubernetes, kind, "05-after-switchover", first, others);
 
             assertThat(harness.terminate(first)).isZero();
-            compare(store, kind, "06-one-stopped", first, others);
+            compare(kubernetes, kind, "06-one-stopped", first, others);
         }
     }
 
     @Test
     void inFailsafeModeWritesContinueWhileTheApiServerIsFrozenFor40Seconds() throws Exception {
-        try (ExternalKubernetes store = ExternalKubernetes.open(folder, true);
+        try (ExternalKubernetes kubernetes = ExternalKubernetes.open(tempDir, true);
                 ClusterHarness harness = ClusterHarness.create("kubernetes-frozen", 3, TIMERS)
-                        .withDcs(store.section(), store.settings())
+                        .withDcs(kubernetes.section(), kubernetes.settings())
                         .withDynamic("failsafe_mode", true)
                         .started()) {
             DemoNode primary = harness.leader();
             String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
             harness.await(
-                    "three members in failsafe",
-                    () -> JSON.readTree(store.server()
+                    "three members in the /failsafe key",
+                    () -> JSON.readTree(kubernetes
+                                            .server()
                                             .get("endpoints/demo")
                                             .at("/metadata/annotations/failsafe")
                                             .asText())
@@ -108,9 +109,9 @@ class KubernetesClusterIT extends DcsClusterContract {
             harness.startWriters();
             SyncSteps.awaitWrites(harness);
 
-            store.freeze();
+            kubernetes.freeze();
             harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(40));
-            store.thaw();
+            kubernetes.thaw();
 
             harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMERS.ttl()));
             assertThat(harness.leader()).isEqualTo(primary);
@@ -127,9 +128,9 @@ class KubernetesClusterIT extends DcsClusterContract {
      */
     @Test
     void deletingTheLockOfAFrozenPrimaryCausesNoSplitBrain() throws Exception {
-        try (ExternalKubernetes store = ExternalKubernetes.open(folder, true);
+        try (ExternalKubernetes kubernetes = ExternalKubernetes.open(tempDir, true);
                 ClusterHarness harness = ClusterHarness.create("kubernetes-deleted", 3, TIMERS)
-                        .withDcs(store.section(), store.settings())
+                        .withDcs(kubernetes.section(), kubernetes.settings())
                         .started()) {
             harness.startWriters();
             for (String deleted : List.of("annotation", "object", "annotation and pod")) {
@@ -138,16 +139,16 @@ class KubernetesClusterIT extends DcsClusterContract {
                 long since = System.nanoTime();
                 harness.freezeAgent(old);
                 if (deleted.contains("pod")) {
-                    store.server().call("DELETE", "pods/" + old.name() + "?gracePeriodSeconds=0", "");
+                    kubernetes.server().call("DELETE", "pods/" + old.name() + "?gracePeriodSeconds=0", "");
                 }
                 if (deleted.equals("object")) {
-                    store.server().call("DELETE", "endpoints/demo", "");
+                    kubernetes.server().call("DELETE", "endpoints/demo", "");
                 } else {
-                    store.server().call("PATCH", "endpoints/demo", "{'metadata':{'annotations':{'leader':null}}}");
+                    kubernetes.server().call("PATCH", "endpoints/demo", "{'metadata':{'annotations':{'leader':null}}}");
                 }
                 DemoNode next = harness.awaitLeaderOtherThan(old);
                 harness.awaitWritesOn(next, since);
-                harness.await("the end of the old primary", () -> !harness.isPostgresAlive(old));
+                harness.await("the old primary to exit", () -> !harness.isPostgresAlive(old));
                 harness.assertNoSplitBrain(old, next, since);
                 harness.thawAgent(old);
             }
@@ -161,7 +162,7 @@ class KubernetesClusterIT extends DcsClusterContract {
     }
 
     private static void compare(
-            ExternalKubernetes store, String kind, String situation, DemoNode first, List<DemoNode> others)
+            ExternalKubernetes kubernetes, String kind, String situation, DemoNode first, List<DemoNode> others)
             throws Exception {
         Set<String> expected = new TreeSet<>();
         for (Map.Entry<String, JsonNode> object : captured(kind, situation).properties()) {
@@ -182,7 +183,8 @@ class KubernetesClusterIT extends DcsClusterContract {
             TimeUnit.MILLISECONDS.sleep(300);
             found.clear();
             for (String resource : List.of(kind, "pods", "services")) {
-                for (JsonNode object : store.server()
+                for (JsonNode object : kubernetes
+                        .server()
                         .get(resource + "?labelSelector=application")
                         .path("items")) {
                     facts(

@@ -42,7 +42,7 @@ class LifecycleIT {
         long requested = System.nanoTime();
         String body = "{\"leader\": \"%s\", \"candidate\": \"%s\"}".formatted(old.name(), next.name());
 
-        assertThat(SwitchoverIT.handOver(harness, old, "/switchover", body))
+        assertThat(SwitchoverIT.requestHandover(harness, old, "/switchover", body))
                 .isEqualTo("200 Successfully switched over to \"%s\"".formatted(next.name()));
 
         harness.awaitWritesOn(next, requested);
@@ -136,7 +136,7 @@ class LifecycleIT {
         harness.awaitWritesOn(next, terminated);
         harness.assertNoSplitBrain(old, next, terminated);
         assertThat(lostBefore)
-                .as("rows that only the faults before have lost")
+                .as("rows already lost by the earlier faults")
                 .containsAll(SwitchoverIT.missingRows(harness, next));
     }
 }

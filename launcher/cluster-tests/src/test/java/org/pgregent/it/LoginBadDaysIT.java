@@ -129,7 +129,7 @@ class LoginBadDaysIT {
      * all. The agent must leave the primary running, log a warning, and still carry out a manual failover.
      */
     @Test
-    void anAgentWithoutAnyValidPasswordRestartsWarnsAndHandsOver() throws Exception {
+    void anAgentWithoutAnyValidPasswordRestartsWarnsAndFailsOver() throws Exception {
         try (ClusterHarness harness = cluster("no-password").withDynamic("ttl", 45)) {
             start(harness, "off");
             DemoNode first = harness.leader();
@@ -147,7 +147,7 @@ class LoginBadDaysIT {
             assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(first);
             assertThat(harness.postmasterPid(first)).isEqualTo(postmaster);
 
-            assertThat(SwitchoverIT.handOver(
+            assertThat(SwitchoverIT.requestHandover(
                             harness,
                             first,
                             "/failover",
@@ -165,7 +165,7 @@ class LoginBadDaysIT {
             DemoNode primary = harness.leader();
             List<Connection> sessions = new ArrayList<>(List.of(harness.login(primary)));
             try (Statement admin = sessions.get(0).createStatement()) {
-                harness.await("the agent's connection to go to a client", () -> {
+                harness.await("a client to take the agent's connection slot", () -> {
                     takeAgentsConnection(harness, primary, admin, sessions);
                     return harness.logOf(primary).contains("(53300)");
                 });

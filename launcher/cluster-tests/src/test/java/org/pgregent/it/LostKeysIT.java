@@ -39,17 +39,17 @@ class LostKeysIT {
     private static final String PREFIX = "/service/demo/";
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void losingThePrimarysKeysCausesNoSplitBrain() throws Exception {
-        try (ExternalDcs servers = new EtcdClusterIT().open(folder.resolve("etcd"));
+        try (ExternalDcs servers = new EtcdClusterIT().open(directory.resolve("etcd"));
                 ClusterHarness harness = cluster(servers);
-                Dcs store = DcsClients.retrying(DcsClusterContract.connect(servers, folder.resolve("onlooker")))) {
+                Dcs dcs = DcsClients.retrying(DcsClusterContract.connect(servers, directory.resolve("onlooker")))) {
             harness.startWriters();
-            leaderKeyDeletedDuringARestart(harness, store);
-            failoverAfterALongOutageInPause(harness, servers, store);
-            dcsLosesItsDataTwice(harness, store);
+            leaderKeyDeletedDuringARestart(harness, dcs);
+            failoverAfterALongOutageInPause(harness, servers, dcs);
+            dcsLosesItsDataTwice(harness, dcs);
         }
     }
 
@@ -67,7 +67,7 @@ class LostKeysIT {
     }
 
     private Path freezePidFile(DemoNode node) {
-        return folder.resolve(node.name() + "-agent");
+        return directory.resolve(node.name() + "-agent");
     }
 
     /**
@@ -76,14 +76,14 @@ class LostKeysIT {
      */
     private Path createBinDir(DemoNode node) {
         try {
-            Path programs = Files.createDirectories(folder.resolve(node.name() + "-bin"));
+            Path binDir = Files.createDirectories(directory.resolve(node.name() + "-bin"));
             Path real = TestedPostgres.binDir();
             try (Stream<Path> all = Files.list(real)) {
                 for (Path program : all.filter(p -> !p.endsWith("postgres")).toList()) {
-                    Files.createSymbolicLink(programs.resolve(program.getFileName()), program);
+                    Files.createSymbolicLink(binDir.resolve(program.getFileName()), program);
                 }
             }
-            Path server = Files.writeString(programs.resolve("postgres"), """
+            Path server = Files.writeString(binDir.resolve("postgres"), """
                     #!/bin/sh
                     case "$*" in
                       *--single*|*--version*|*" -C "*) ;;
@@ -93,34 +93,34 @@ class LostKeysIT {
                     exec "%2$s/postgres" "$@"
                     """.formatted(freezePidFile(node), real));
             Files.setPosixFilePermissions(server, PosixFilePermissions.fromString("rwxr-xr-x"));
-            Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-            return programs;
+            Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+            return binDir;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    private static void delete(Dcs store, String key) throws Exception {
-        store.delete(PREFIX + key, Expect.anything(), DCS_TIMEOUT);
+    private static void delete(Dcs dcs, String key) throws Exception {
+        dcs.delete(PREFIX + key, Expect.anything(), DCS_TIMEOUT);
     }
 
     /**
      * Deletes all keys of the cluster. The leader key goes last; otherwise the agents could conclude that an operator
      * had deleted only that key.
      */
-    private static void deleteAll(Dcs store) throws Exception {
-        List<String> keys = store.readAll("/service/demo", DCS_TIMEOUT).entries().keySet().stream()
+    private static void deleteAll(Dcs dcs) throws Exception {
+        List<String> keys = dcs.readAll("/service/demo", DCS_TIMEOUT).entries().keySet().stream()
                 .sorted(Comparator.comparing(key -> key.endsWith("/leader")))
                 .toList();
         for (String key : keys) {
-            store.delete(key, Expect.anything(), DCS_TIMEOUT);
+            dcs.delete(key, Expect.anything(), DCS_TIMEOUT);
         }
     }
 
     /** Waits for the next leader, and checks that the old primary was dead or a standby by then. */
     private static DemoNode awaitNextLeader(ClusterHarness harness, DemoNode old, long since) throws Exception {
         DemoNode next = harness.awaitLeaderOtherThan(old);
-        assertThat(harness.isInRecovery(old)).as(old.name() + " takes writes").isNotEqualTo(Optional.of(false));
+        assertThat(harness.isInRecovery(old)).as(old.name() + " accepts writes").isNotEqualTo(Optional.of(false));
         harness.awaitWritesOn(next, since);
         harness.assertNoSplitBrain(old, next, since);
         return next;
@@ -131,7 +131,7 @@ class LostKeysIT {
      * standby may be promoted while the old primary accepts writes. The simulator found this case with random seed
      * 80654.
      */
-    private void leaderKeyDeletedDuringARestart(ClusterHarness harness, Dcs store) throws Exception {
+    private void leaderKeyDeletedDuringARestart(ClusterHarness harness, Dcs dcs) throws Exception {
         DemoNode old = harness.leader();
         harness.awaitWritesOn(old, System.nanoTime());
         long agent = harness.cluster().agent(old).orElseThrow().pid();
@@ -144,7 +144,7 @@ class LostKeysIT {
         harness.killPostgres(old);
         ServerProcess.awaitStopped(agent);
         Files.delete(freezePidFile(old));
-        delete(store, "leader");
+        delete(dcs, "leader");
 
         awaitNextLeader(harness, old, killed);
         harness.thawAgent(old);
@@ -157,11 +157,11 @@ class LostKeysIT {
      * again. The candidate must wait for the old primary to step down. The simulator found this case with random seed
      * 102961.
      */
-    private static void failoverAfterALongOutageInPause(ClusterHarness harness, ExternalDcs servers, Dcs store)
+    private static void failoverAfterALongOutageInPause(ClusterHarness harness, ExternalDcs servers, Dcs dcs)
             throws Exception {
         DemoNode old = harness.leader();
         DemoNode next = harness.nodesExcept(old).get(0);
-        String config = store.readAll("/service/demo", DCS_TIMEOUT)
+        String config = dcs.readAll("/service/demo", DCS_TIMEOUT)
                 .get(PREFIX + "config")
                 .orElseThrow()
                 .text();
@@ -169,9 +169,9 @@ class LostKeysIT {
         // the former leader's agent to return, and with loop_wait 1 that would be too short on a slow machine.
         String slower = config.replaceFirst("\"loop_wait\": ?1,", "\"loop_wait\":10,");
         assertThat(slower).isNotEqualTo(config);
-        put(store, "config", slower.replaceFirst("\\{", "{\"pause\":true,"));
+        put(dcs, "config", slower.replaceFirst("\\{", "{\"pause\":true,"));
         for (DemoNode node : harness.nodes()) {
-            harness.await(node.name() + " has seen the pause", () -> harness.client()
+            harness.await(node.name() + " to report maintenance mode", () -> harness.client()
                     .document(node, "/patroni")
                     .map(d -> d.get("pause"))
                     .equals(Optional.of(true)));
@@ -182,16 +182,16 @@ class LostKeysIT {
         harness.freezeAgent(old);
         long frozen = System.nanoTime();
         servers.thaw();
-        delete(store, "leader");
-        delete(store, "members/" + old.name());
-        put(store, "config", slower);
-        put(store, "failover", "{\"member\":\"" + next.name() + "\"}");
+        delete(dcs, "leader");
+        delete(dcs, "members/" + old.name());
+        put(dcs, "config", slower);
+        put(dcs, "failover", "{\"member\":\"" + next.name() + "\"}");
 
         harness.awaitInLog(next, "waiting for the former leader " + old.name() + " to return");
         harness.awaitWritesOn(old, frozen);
         harness.thawAgent(old);
         assertThat(awaitNextLeader(harness, old, frozen)).isEqualTo(next);
-        put(store, "config", config);
+        put(dcs, "config", config);
         harness.awaitAllStreaming();
     }
 
@@ -202,8 +202,8 @@ class LostKeysIT {
                 .count();
     }
 
-    private static void put(Dcs store, String key, String value) throws Exception {
-        assertThat(store.put(
+    private static void put(Dcs dcs, String key, String value) throws Exception {
+        assertThat(dcs.put(
                                 PREFIX + key,
                                 value.getBytes(StandardCharsets.UTF_8),
                                 Expect.anything(),
@@ -219,15 +219,15 @@ class LostKeysIT {
      * time. It must then wait again, because the current primary may still accept writes. The simulator found this case
      * with random seed 106863.
      */
-    private static void dcsLosesItsDataTwice(ClusterHarness harness, Dcs store) throws Exception {
+    private static void dcsLosesItsDataTwice(ClusterHarness harness, Dcs dcs) throws Exception {
         DemoNode first = harness.leader();
         DemoNode hanging = harness.nodesExcept(first).get(0);
         String waiting = "the DCS has no /status key and may have lost its data";
         long before = countLogLines(harness, hanging, waiting);
         harness.freezeAgent(first);
-        deleteAll(store);
+        deleteAll(dcs);
         harness.await(
-                hanging.name() + " to wait for the end of the lease",
+                hanging.name() + " to wait for the lease to expire",
                 () -> countLogLines(harness, hanging, waiting) > before);
         harness.freezeAgent(hanging);
         harness.thawAgent(first);
@@ -239,7 +239,7 @@ class LostKeysIT {
 
         long frozen = System.nanoTime();
         harness.freezeAgent(leader);
-        deleteAll(store);
+        deleteAll(dcs);
         harness.thawAgent(hanging);
 
         awaitNextLeader(harness, leader, frozen);

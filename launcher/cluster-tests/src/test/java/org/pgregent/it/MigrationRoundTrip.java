@@ -35,15 +35,15 @@ final class MigrationRoundTrip {
         this.mode = mode;
     }
 
-    void run(ExternalDcs store, boolean failsafe, Path folder) throws Exception {
+    void run(ExternalDcs dcs, boolean failsafe, Path directory) throws Exception {
         // Keep the cluster name short, because it becomes part of PostgreSQL's Unix socket path.
-        String name = "mixed-" + store.section().charAt(0) + "-" + mode + "-" + failsafe;
+        String name = "mixed-" + dcs.section().charAt(0) + "-" + mode + "-" + failsafe;
         try (ClusterHarness harness = inMode(
                         ClusterHarness.create(name, mode.equals("quorum") ? 3 : 2, MixedClusterIT.TIMERS), mode)
                 .withDynamic("failsafe_mode", failsafe)
-                .withDcs(store.section(), store.settings())) {
+                .withDcs(dcs.section(), dcs.settings())) {
             try {
-                move(harness, new PatroniCtl(folder.resolve("ctl"), "demo", store));
+                move(harness, new PatroniCtl(directory.resolve("ctl"), "demo", dcs));
             } finally {
                 patronis.values().forEach(PatroniAgent::close);
             }

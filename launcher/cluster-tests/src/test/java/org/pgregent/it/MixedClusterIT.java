@@ -32,16 +32,16 @@ class MixedClusterIT {
     static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(20, 1, 9);
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void migratesOneNodeAtATime() throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness =
-                        ClusterHarness.create("mixed", 2, TIMERS).withDcs(store.section(), store.settings())) {
+                        ClusterHarness.create("mixed", 2, TIMERS).withDcs(dcs.section(), dcs.settings())) {
             DemoNode one = harness.nodes().get(0);
             DemoNode two = harness.nodes().get(1);
-            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
+            PatroniCtl ctl = new PatroniCtl(directory.resolve("ctl"), "demo", dcs);
             try (PatroniAgent first = PatroniAgent.start(harness, one)) {
                 harness.await("a leader", () -> harness.client().leader().isPresent());
                 refusesToStartWhilePatroniRuns(harness, one);
@@ -66,7 +66,7 @@ class MixedClusterIT {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void migrationKeepsThePrimaryItsSynchronousStandbyAndItsSlots(boolean allAtOnce) throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness = ClusterHarness.create("modes", 2, TIMERS)
                         .withDynamic("synchronous_mode", true)
                         .withDynamic(
@@ -76,18 +76,18 @@ class MixedClusterIT {
                                         Map.of("type", "physical"),
                                         "changes",
                                         Map.of("database", "postgres", "plugin", "pgoutput")))
-                        .withDcs(store.section(), store.settings())) {
+                        .withDcs(dcs.section(), dcs.settings())) {
             DemoNode one = harness.nodes().get(0);
             DemoNode two = harness.nodes().get(1);
-            PatroniCtl ctl = new PatroniCtl(folder.resolve("ctl"), "demo", store);
-            String names = "SHOW synchronous_standby_names";
+            PatroniCtl ctl = new PatroniCtl(directory.resolve("ctl"), "demo", dcs);
+            String standbyNamesQuery = "SHOW synchronous_standby_names";
             String slot = "SELECT slot_name FROM pg_replication_slots WHERE slot_name = 'barman'";
             String started;
             try (PatroniAgent first = PatroniAgent.start(harness, one)) {
                 harness.await("a leader", () -> harness.client().leader().isPresent());
                 try (PatroniAgent second = PatroniAgent.start(harness, two)) {
                     harness.awaitAllStreaming();
-                    harness.await("synchronous replication", () -> !harness.awaitValue(one, names)
+                    harness.await("synchronous replication", () -> !harness.awaitValue(one, standbyNamesQuery)
                             .isEmpty());
                     assertThat(harness.awaitValue(one, slot)).isEqualTo("barman");
                     started = harness.awaitValue(one, OperationsIT.START_TIME_QUERY);
@@ -110,7 +110,7 @@ class MixedClusterIT {
                 harness.start(two);
             }
             for (DemoNode node : harness.nodes()) {
-                harness.await("our agent", () -> harness.status(node, "/regent/explain")
+                harness.await("the pgregent agent to respond", () -> harness.status(node, "/regent/explain")
                         .equals(Optional.of(200)));
             }
             ctl.run("resume", "--wait");
@@ -122,7 +122,7 @@ class MixedClusterIT {
             TimeUnit.SECONDS.sleep(TIMERS.ttl() + 5);
             assertThat(harness.leader()).isEqualTo(one);
             assertThat(harness.awaitValue(one, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
-            assertThat(harness.awaitValue(one, names)).isNotEmpty();
+            assertThat(harness.awaitValue(one, standbyNamesQuery)).isNotEmpty();
             assertThat(harness.awaitValue(one, slot)).isEqualTo("barman");
         }
     }
@@ -135,7 +135,7 @@ class MixedClusterIT {
         String started = harness.awaitValue(node, OperationsIT.START_TIME_QUERY);
         harness.start(node);
         Process ours = harness.cluster().agent(node).orElseThrow();
-        harness.await("our agent's end", () -> !ours.isAlive());
+        harness.await("the pgregent agent to exit", () -> !ours.isAlive());
         assertThat(ours.exitValue()).as(harness.logsOf(node)).isEqualTo(1);
         assertThat(harness.awaitValue(node, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
         assertThat(harness.isStandby(node)).isFalse();
@@ -149,11 +149,12 @@ class MixedClusterIT {
         OperationsIT.awaitStatusField(harness, "pause", true);
         patroni.stop();
         harness.start(node);
-        harness.await("our agent", () -> harness.status(node, "/regent/explain").equals(Optional.of(200)));
+        harness.await("the pgregent agent to respond", () -> harness.status(node, "/regent/explain")
+                .equals(Optional.of(200)));
         ctl.run("resume", "--wait");
         harness.awaitAllStreaming();
         assertThat(harness.awaitValue(node, OperationsIT.START_TIME_QUERY))
-                .as("PostgreSQL on " + node.name() + " went on")
+                .as("PostgreSQL on " + node.name() + " was not restarted")
                 .isEqualTo(started);
     }
 

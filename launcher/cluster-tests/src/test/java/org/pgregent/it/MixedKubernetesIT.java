@@ -14,10 +14,10 @@ class MixedKubernetesIT {
 
     @ParameterizedTest
     @CsvSource({"endpoints, off, false", "endpoints, on, true", "configmaps, off, true", "configmaps, on, false"})
-    void patroniAndPgregentTakeOverFromEachOther(String kind, String mode, boolean failsafe, @TempDir Path folder)
+    void patroniAndPgregentTakeOverFromEachOther(String kind, String mode, boolean failsafe, @TempDir Path directory)
             throws Exception {
-        try (ExternalDcs store = ExternalKubernetes.open(folder, kind.equals("endpoints"), 2)) {
-            new MigrationRoundTrip(mode).run(store, failsafe, folder);
+        try (ExternalDcs dcs = ExternalKubernetes.open(directory, kind.equals("endpoints"), 2)) {
+            new MigrationRoundTrip(mode).run(dcs, failsafe, directory);
         }
     }
 }

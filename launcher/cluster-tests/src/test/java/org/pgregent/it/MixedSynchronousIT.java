@@ -14,9 +14,10 @@ class MixedSynchronousIT {
 
     @ParameterizedTest
     @CsvSource({"on, false", "strict, false", "quorum, false", "on, true"})
-    void patroniAndPgregentTakeOverFromEachOther(String mode, boolean failsafe, @TempDir Path folder) throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder)) {
-            new MigrationRoundTrip(mode).run(store, failsafe, folder);
+    void patroniAndPgregentTakeOverFromEachOther(String mode, boolean failsafe, @TempDir Path directory)
+            throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory)) {
+            new MigrationRoundTrip(mode).run(dcs, failsafe, directory);
         }
     }
 }

@@ -82,11 +82,11 @@ class NetworkBadDaysIT {
 
                 long healed = System.nanoTime();
                 network.heal();
-                long whole = harness.awaitAllStreaming();
+                long allStreaming = harness.awaitAllStreaming();
                 assertNoRowIsLost(harness);
                 System.out.printf(
                         "MEASURED %s, primary loses %s: no writes for %.1f s, all stream %.1f s after the repair%n",
-                        dcs, loss, gap / 1e9, (whole - healed) / 1e9);
+                        dcs, loss, gap / 1e9, (allStreaming - healed) / 1e9);
             }
         }
     }

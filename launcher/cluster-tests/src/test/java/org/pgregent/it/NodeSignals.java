@@ -26,13 +26,13 @@ public final class NodeSignals {
         }
     }
 
-    /** Sends the signal to the postmaster's children whose process title contains the word, such as {@code startup}. */
-    public static void toPostgresChild(DemoNode node, String word, String signal)
+    /** Sends the signal to the postmaster's children whose process title contains the given text, such as {@code startup}. */
+    public static void toPostgresChild(DemoNode node, String titlePart, String signal)
             throws IOException, InterruptedException {
         Optional<ProcessHandle> postmaster = LocalProcesses.postmaster(node.dataDir());
         if (postmaster.isPresent()) {
             for (ProcessHandle child : postmaster.get().children().toList()) {
-                if (LocalProcesses.title(child.pid()).contains(word)) {
+                if (LocalProcesses.title(child.pid()).contains(titlePart)) {
                     LocalProcesses.signal(signal, child.pid());
                 }
             }

@@ -79,24 +79,25 @@ public class OperationsIT {
     public static void awaitStatusField(ClusterHarness harness, String field, boolean present)
             throws DemoException, InterruptedException, IOException {
         for (DemoNode node : harness.nodes()) {
-            harness.await(node.name() + (present ? " says " : " no longer says ") + field, () -> harness.client()
-                    .document(node, "/patroni")
-                    .map(status -> status.containsKey(field) == present)
-                    .orElse(false));
+            harness.await(
+                    node.name() + (present ? " to report " : " to stop reporting ") + field, () -> harness.client()
+                            .document(node, "/patroni")
+                            .map(status -> status.containsKey(field) == present)
+                            .orElse(false));
         }
     }
 
     @Test
     void theLeaderIsRestartedAndStaysTheLeader() throws Exception {
         String started = harness.awaitValue(leader, START_TIME_QUERY);
-        long asked = System.nanoTime();
+        long requested = System.nanoTime();
 
         assertThat(restart(leader, "{}")).isEqualTo("200 restarted successfully");
 
         harness.awaitWritesOn(leader, System.nanoTime());
         System.out.printf(
                 "MEASURED restart of the leader: no writes for %.2f s%n",
-                SwitchoverIT.longestGap(harness, leader, asked) / 1e9);
+                SwitchoverIT.longestGap(harness, leader, requested) / 1e9);
         assertThat(harness.leader()).isEqualTo(leader);
         assertThat(harness.awaitValue(leader, START_TIME_QUERY)).isNotEqualTo(started);
         assertThat(SwitchoverIT.missingRows(harness, leader)).isEmpty();
@@ -129,9 +130,9 @@ public class OperationsIT {
         String far = "{\"schedule\": \"2037-01-01T00:00:00+00:00\"}";
         assertThat(restart(replica, far)).isEqualTo("202 Restart scheduled");
         assertThat(restart(replica, far)).isEqualTo("409 Another restart is already scheduled");
-        harness.await("the plan", () -> hasStatusField(replica, "scheduled_restart"));
+        harness.await("the scheduled restart in /patroni", () -> hasStatusField(replica, "scheduled_restart"));
         harness.await(
-                "the plan in the store",
+                "the scheduled restart in the DCS",
                 () -> request(leader, "GET", "/cluster", "")
                         .contains(
                                 "\"scheduled_restart\": {\"schedule\": \"2037-01-01T00:00:00+00:00\", \"postmaster_start_time\""));
@@ -144,10 +145,10 @@ public class OperationsIT {
         configure(leader, "{\"loop_wait\": 8}");
         assertThat(restart(replica, "{\"schedule\": \"" + Instant.now().plusSeconds(10) + "\"}"))
                 .isEqualTo("202 Restart scheduled");
-        harness.await("the planned restart", () -> harness.query(replica, START_TIME_QUERY)
+        harness.await("the scheduled restart", () -> harness.query(replica, START_TIME_QUERY)
                 .map(now -> !now.equals(started))
                 .orElse(false));
-        harness.await("the end of the plan", () -> harness.client()
+        harness.await("the scheduled restart to be cleared", () -> harness.client()
                 .document(replica, "/patroni")
                 .map(status -> !status.containsKey("scheduled_restart"))
                 .orElse(false));
@@ -162,10 +163,10 @@ public class OperationsIT {
 
         assertThat(request(replica, "POST", "/reinitialize", "{}")).isEqualTo("200 reinitialize started");
 
-        harness.await("the old folder to be gone", () -> !Files.exists(marker));
+        harness.await("the old data directory to be removed", () -> !Files.exists(marker));
         harness.awaitAllStreaming();
         assertThat(harness.leader()).isEqualTo(leader);
-        harness.await("all rows in the copy", () -> SwitchoverIT.missingRows(harness, replica)
+        harness.await("all rows on the reinitialized standby", () -> SwitchoverIT.missingRows(harness, replica)
                 .isEmpty());
     }
 
@@ -179,13 +180,13 @@ public class OperationsIT {
         assertThat(restart(leader, "{}")).isEqualTo("200 restarted successfully");
         assertThat(restart(replica, "{}")).isEqualTo("200 restarted successfully");
         harness.killPostgres(replica);
-        harness.await("a replica that was down comes up, for nobody else starts it now", () -> restart(replica, "{}")
+        harness.await("a restart request to start the stopped standby in maintenance mode", () -> restart(replica, "{}")
                 .equals("200 restarted successfully"));
         Path marker = Files.writeString(replica.dataDir().resolve("not-in-a-fresh-copy"), "");
         assertThat(request(replica, "POST", "/reinitialize", "{\"from_leader\": true}"))
                 .isEqualTo("200 reinitialize started");
 
-        harness.await("the old folder to be gone", () -> !Files.exists(marker));
+        harness.await("the old data directory to be removed", () -> !Files.exists(marker));
         harness.awaitAllStreaming();
         harness.awaitWritesOn(leader, System.nanoTime());
         assertThat(harness.leader()).isEqualTo(leader);
@@ -203,13 +204,13 @@ public class OperationsIT {
     void aFailedRestartOfTheLeaderCausesAFailover() throws Exception {
         Path auto = leader.dataDir().resolve("postgresql.auto.conf");
         String before = Files.readString(auto);
-        long asked = System.nanoTime();
+        long requested = System.nanoTime();
         Files.writeString(auto, "work_mem = 'nonsense'\n", StandardOpenOption.APPEND);
 
         assertThat(restart(leader, "{}")).isEqualTo("503 restart failed");
 
         DemoNode next = harness.awaitLeaderOtherThan(leader);
-        harness.awaitWritesOn(next, asked);
+        harness.awaitWritesOn(next, requested);
         Files.writeString(auto, before);
         harness.awaitAllStreaming();
         assertThat(SwitchoverIT.missingRows(harness, harness.leader())).isEmpty();
@@ -253,28 +254,28 @@ public class OperationsIT {
     }
 
     private void freezeAgentDuringRestart() throws Exception {
-        CompletableFuture<String> answer = CompletableFuture.supplyAsync(() -> {
+        CompletableFuture<String> response = CompletableFuture.supplyAsync(() -> {
             try {
                 return restart(leader, "{}");
             } catch (IOException | InterruptedException e) {
                 return e.toString();
             }
         });
-        harness.await("the stop", this::refusesLogins);
-        long asleep = System.nanoTime();
+        harness.await("the shutdown to begin", this::refusesLogins);
+        long frozen = System.nanoTime();
         harness.freezeAgent(leader);
         DemoNode next;
         try {
             next = harness.awaitLeaderOtherThan(leader);
-            harness.awaitWritesOn(next, asleep);
+            harness.awaitWritesOn(next, frozen);
         } finally {
             harness.thawAgent(leader);
         }
 
-        assertThat(answer.get(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
+        assertThat(response.get(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
                 .isEqualTo("503 restart failed");
         harness.awaitAllStreaming();
         assertThat(harness.leader()).isEqualTo(next);
-        assertThat(harness.writer(leader).firstAfter(asleep)).isEmpty();
+        assertThat(harness.writer(leader).firstAfter(frozen)).isEmpty();
     }
 }

@@ -19,11 +19,12 @@ final class OutputNormalizer {
      * @param names the node names, ordered so that corresponding nodes of both clusters have the same index
      */
     static String text(String text, List<String> names) {
-        String shaped = text;
+        String normalized = text;
         for (int i = 0; i < names.size(); i++) {
-            shaped = shaped.replaceAll("\\b" + names.get(i) + "\\b", PLACEHOLDERS.get(i));
+            normalized = normalized.replaceAll("\\b" + names.get(i) + "\\b", PLACEHOLDERS.get(i));
         }
-        return shaped.replaceAll("\\b(bench|demo)\\b", "SCOPE")
+        return normalized
+                .replaceAll("\\b(bench|demo)\\b", "SCOPE")
                 .replaceAll("\\b(?!2037)\\d{4}-\\d\\d-\\d\\d[T ][0-9:.]+\\+00:00", "TIME")
                 .replaceAll("127\\.0\\.0\\.1:\\d+", "HOST")
                 .replaceAll("\\b[0-9A-F]+/[0-9A-F]+\\b", "LSN")

@@ -61,7 +61,7 @@ final class PatroniAgent implements AutoCloseable {
     void stop() throws InterruptedException {
         process.destroy();
         assertThat(process.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
-                .as("Patroni on " + node.name() + " ended")
+                .as("Patroni on " + node.name() + " exited")
                 .isTrue();
     }
 

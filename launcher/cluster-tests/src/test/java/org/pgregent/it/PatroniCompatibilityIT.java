@@ -118,7 +118,7 @@ class PatroniCompatibilityIT {
 
         assertThat(request(first, "DELETE", "/switchover", "")).isEqualTo("200 scheduled switchover deleted");
         assertThat(request(second, "DELETE", "/restart", "")).isEqualTo("200 scheduled restart deleted");
-        assertThat(SwitchoverIT.handOver(harness, first, "/switchover", body + "}"))
+        assertThat(SwitchoverIT.requestHandover(harness, first, "/switchover", body + "}"))
                 .isEqualTo("200 Successfully switched over to \"%s\"".formatted(second.name()));
         compare("08-after-switchover");
     }
@@ -136,10 +136,10 @@ class PatroniCompatibilityIT {
             expected.clear();
             found.clear();
             for (Check check : open) {
-                String answer = check.probe().fetch();
-                if (!answer.equals(check.expected())) {
+                String response = check.probe().fetch();
+                if (!response.equals(check.expected())) {
                     expected.put(check.title(), check.expected());
-                    found.put(check.title(), answer);
+                    found.put(check.title(), response);
                 }
             }
             open = open.stream()
@@ -153,9 +153,9 @@ class PatroniCompatibilityIT {
         assertThat(lines(found)).as(situation).isEqualTo(lines(expected));
     }
 
-    private static String lines(Map<String, String> answers) {
-        return answers.entrySet().stream()
-                .map(answer -> answer.getKey() + "  " + answer.getValue())
+    private static String lines(Map<String, String> responses) {
+        return responses.entrySet().stream()
+                .map(response -> response.getKey() + "  " + response.getValue())
                 .collect(Collectors.joining("\n"));
     }
 
@@ -164,13 +164,13 @@ class PatroniCompatibilityIT {
      */
     private List<Check> checks(String situation) throws IOException {
         List<Check> checks = new ArrayList<>();
-        captured.get(situation).forEach((name, answers) -> {
+        captured.get(situation).forEach((name, responses) -> {
             DemoNode node = inOrder.get(CAPTURED_NAMES.indexOf(name));
-            answers.forEach((path, answer) -> {
-                if (answer instanceof Map<?, ?> codes && path.equals("codes")) {
-                    codes.forEach((asked, code) -> checks.add(status(name, node, asked.toString(), code)));
+            responses.forEach((path, response) -> {
+                if (response instanceof Map<?, ?> codes && path.equals("codes")) {
+                    codes.forEach((endpoint, code) -> checks.add(status(name, node, endpoint.toString(), code)));
                 } else {
-                    checks.add(document(name, node, path, answer));
+                    checks.add(document(name, node, path, response));
                 }
             });
         });
@@ -189,21 +189,21 @@ class PatroniCompatibilityIT {
                 .toString());
     }
 
-    private Check document(String name, DemoNode node, String path, Object answer) {
+    private Check document(String name, DemoNode node, String path, Object response) {
         Probe body = () -> request(node, "GET", path, "").substring("200 ".length());
         return path.equals("/metrics")
                 ? new Check(
                         name + " " + path,
-                        metrics(((List<?>) answer).stream().map(String::valueOf), CAPTURED_NAMES),
+                        metrics(((List<?>) response).stream().map(String::valueOf), CAPTURED_NAMES),
                         () -> metrics(body.fetch().lines(), ourNames()))
                 : new Check(
                         name + " " + path,
-                        normalizeJson("", answer, CAPTURED_NAMES).toString(),
+                        normalizeJson("", response, CAPTURED_NAMES).toString(),
                         () -> normalizeJson("", JSON.readValue(body.fetch(), Object.class), ourNames())
                                 .toString());
     }
 
-    /** Returns a check of a ctl command. It uses the third node's configuration, because that node is never stopped. */
+    /** Returns a check of a regentctl command. The command uses the third node's configuration, because that node is never stopped. */
     private Check command(Map<String, Object> captured) {
         String arguments = captured.get("args").toString();
         List<String> command =
@@ -232,8 +232,8 @@ class PatroniCompatibilityIT {
     }
 
     /** Normalizes ctl output of any format to one line per member, and sorts the lines. */
-    private static String normalizeOutput(Result ran, List<String> names, List<Integer> ports) {
-        String text = ran.stdout();
+    private static String normalizeOutput(Result result, List<String> names, List<Integer> ports) {
+        String text = result.stdout();
         for (int i = 0; i < ports.size(); i++) {
             text = text.replace("port=" + ports.get(i), "port=" + names.get(i));
         }
@@ -247,7 +247,7 @@ class PatroniCompatibilityIT {
                 .replace("\n  ", "; ");
         String rows = OutputNormalizer.table(text, names).lines().collect(Collectors.joining("\n"));
 
-        return rows + "\nexit code " + ran.exit() + " " + OutputNormalizer.text(ran.stderr(), names);
+        return rows + "\nexit code " + result.exit() + " " + OutputNormalizer.text(result.stderr(), names);
     }
 
     private List<String> ourNames() {
@@ -271,17 +271,17 @@ class PatroniCompatibilityIT {
             return "OWN";
         }
         if (value instanceof Map<?, ?> map) {
-            Map<String, Object> shaped = new TreeMap<>();
-            map.forEach((name, item) -> shaped.put(name.toString(), normalizeJson(name.toString(), item, names)));
-            return shaped;
+            Map<String, Object> normalized = new TreeMap<>();
+            map.forEach((name, item) -> normalized.put(name.toString(), normalizeJson(name.toString(), item, names)));
+            return normalized;
         }
         if (value instanceof List<?> list) {
-            List<Object> shaped = new ArrayList<>();
-            list.forEach(item -> shaped.add(normalizeJson("", item, names)));
+            List<Object> normalized = new ArrayList<>();
+            list.forEach(item -> normalized.add(normalizeJson("", item, names)));
             if (!list.isEmpty() && list.get(0) instanceof Map<?, ?>) {
-                shaped.sort(Comparator.comparing(String::valueOf));
+                normalized.sort(Comparator.comparing(String::valueOf));
             }
-            return shaped;
+            return normalized;
         }
         if (value instanceof Number number) {
             return number.longValue() > 3000 ? "N" : number.toString();

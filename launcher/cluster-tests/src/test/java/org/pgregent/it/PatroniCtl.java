@@ -23,25 +23,26 @@ final class PatroniCtl {
                     .orElse(System.getProperty("user.home") + "/.cache"))
             .resolve("pgregent/patroni/usr/lib/python3/dist-packages");
 
-    private final Path folder;
+    private final Path directory;
     private final Path config;
     private final Map<String, String> environment;
 
-    PatroniCtl(Path folder, String scope, ExternalDcs store) throws IOException {
+    PatroniCtl(Path directory, String scope, ExternalDcs dcs) throws IOException {
         assertThat(UNPACKED.resolve("patroni/ctl.py"))
                 .as("Patroni, as unpacked by bin/dev/install-test-tools")
                 .exists();
-        this.folder = Files.createDirectories(folder);
-        this.config = folder.resolve("patronictl.yml");
+        this.directory = Files.createDirectories(directory);
+        this.config = directory.resolve("patronictl.yml");
         Map<String, Object> settings = new LinkedHashMap<>();
         settings.put("scope", scope);
-        settings.put(store.section(), store.settings());
+        settings.put(dcs.section(), dcs.settings());
         this.environment = ExternalKubernetes.environment(settings);
         Files.writeString(config, new ObjectMapper().writeValueAsString(settings));
     }
 
     void switchOver(ClusterHarness harness, DemoNode next) throws Exception {
-        assertThat(SwitchoverIT.handOver(harness, () -> run("switchover", "--force", "--candidate", next.name())))
+        assertThat(SwitchoverIT.requestHandover(
+                        harness, () -> run("switchover", "--force", "--candidate", next.name())))
                 .contains("Successfully switched over to \"" + next.name() + "\"");
     }
 
@@ -50,7 +51,7 @@ final class PatroniCtl {
         List<String> command = new ArrayList<>(
                 List.of("/usr/bin/python3", "-c", "from patroni.ctl import ctl; ctl()", "-c", config.toString()));
         command.addAll(List.of(arguments));
-        Path stderrFile = folder.resolve("patronictl.err");
+        Path stderrFile = directory.resolve("patronictl.err");
         ProcessBuilder builder = new ProcessBuilder(command).redirectError(stderrFile.toFile());
         builder.environment().put("PYTHONPATH", UNPACKED.toString());
         builder.environment().put("LC_ALL", "C.UTF-8");
@@ -58,7 +59,7 @@ final class PatroniCtl {
         Process process = builder.start();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertThat(process.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
-                .as("patronictl ended")
+                .as("patronictl exited")
                 .isTrue();
         assertThat(process.exitValue())
                 .as("patronictl %s: %s%s", List.of(arguments), output, Files.readString(stderrFile))

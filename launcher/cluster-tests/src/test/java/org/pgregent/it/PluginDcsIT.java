@@ -30,14 +30,14 @@ import org.pgregent.launcher.security.AsUser;
 @Timeout(600)
 class PluginDcsIT {
 
-    private static Path folder;
+    private static Path directory;
     private static TableServer server;
 
     @BeforeAll
     static void startDcs() throws Exception {
-        folder = Files.createTempDirectory("pgregent-it-plugin-").toRealPath();
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-        Path home = Files.createDirectory(folder.resolve("server"));
+        directory = Files.createTempDirectory("pgregent-it-plugin-").toRealPath();
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Path home = Files.createDirectory(directory.resolve("server"));
         UnaryOperator<List<String>> asUser = UnaryOperator.identity();
         if (AsUser.isRunningAsRoot()) {
             AsUser postgres = AsUser.named("postgres").orElseThrow();
@@ -45,7 +45,7 @@ class PluginDcsIT {
                     home, home.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(postgres.name()));
             asUser = postgres::prefix;
         }
-        server = TableServer.start(home.resolve("data"), folder, asUser);
+        server = TableServer.start(home.resolve("data"), directory, asUser);
     }
 
     @AfterAll
@@ -53,7 +53,7 @@ class PluginDcsIT {
         if (server != null) {
             server.close();
         }
-        try (Stream<Path> all = Files.walk(folder)) {
+        try (Stream<Path> all = Files.walk(directory)) {
             for (Path each : all.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(each);
             }
@@ -64,7 +64,7 @@ class PluginDcsIT {
     private static Path installPlugin(String name) throws IOException {
         Path from = Path.of(
                 System.getProperty("pgregent.plugin", "../../examples/custom-dcs/target/plugin/postgres-table"));
-        Path plugins = Files.createDirectory(folder.resolve(name));
+        Path plugins = Files.createDirectory(directory.resolve(name));
         Path to = Files.createDirectory(plugins.resolve("postgres-table"));
         for (Path each : List.of(plugins, to)) {
             Files.setPosixFilePermissions(each, PosixFilePermissions.fromString("rwxr-xr-x"));
@@ -78,8 +78,8 @@ class PluginDcsIT {
         return plugins;
     }
 
-    private static List<Path> jarsIn(Path folder) throws IOException {
-        try (Stream<Path> all = Files.list(folder)) {
+    private static List<Path> jarsIn(Path directory) throws IOException {
+        try (Stream<Path> all = Files.list(directory)) {
             return all.filter(file -> file.toString().endsWith(".jar")).toList();
         }
     }
@@ -130,9 +130,9 @@ class PluginDcsIT {
         harness.edit(node, config);
         harness.start(node);
         Process agent = harness.cluster().agent(node).orElseThrow();
-        boolean ended = agent.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        boolean exited = agent.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         String log = harness.logOf(node);
-        assertThat(ended).as(log).isTrue();
+        assertThat(exited).as(log).isTrue();
         assertThat(agent.exitValue()).as(log).isEqualTo(1);
         assertThat(log).doesNotContain("\tat org.pgregent");
         return log;
@@ -173,9 +173,9 @@ class PluginDcsIT {
      */
     @Test
     void pluginsNextToTheJarStayAvailableAfterDroppingRoot() throws Exception {
-        assumeTrue(AsUser.isRunningAsRoot(), "only root can become another user");
+        assumeTrue(AsUser.isRunningAsRoot(), "switching to another user requires root");
         Path plugins = installPlugin("plugins");
-        Path jar = Files.copy(BuildArtifacts.jar(), folder.resolve("pgregent.jar"));
+        Path jar = Files.copy(BuildArtifacts.jar(), directory.resolve("pgregent.jar"));
         try (ClusterHarness harness = ClusterHarness.create("plugin-beside", 1, ClusterHarness.SHORT_TTL)) {
             DemoNode node = harness.nodes().get(0);
             harness.edit(node, usePlugin(plugins));
@@ -197,7 +197,7 @@ class PluginDcsIT {
     private static List<String> unprivilegedCommand(Path jar, DemoNode node) throws Exception {
         // Use a root-owned copy of the configuration file, because an agent running as root rejects a configuration
         // file owned by another user.
-        Path file = Files.write(folder.resolve("node.yml"), Files.readAllBytes(node.configFile()));
+        Path file = Files.write(directory.resolve("node.yml"), Files.readAllBytes(node.configFile()));
         Process process = new ProcessBuilder(Jvm.command(jar.toString(), "internal-stage", file.toString()))
                 .redirectErrorStream(true)
                 .start();

@@ -23,13 +23,13 @@ class PostgresVersionsIT {
     @ParameterizedTest(name = "PostgreSQL {0}")
     @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
     void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow(int version) throws Exception {
-        Optional<Path> programs = TestedPostgres.binDir(version);
-        if (programs.isEmpty()) {
+        Optional<Path> binDir = TestedPostgres.binDir(version);
+        if (binDir.isEmpty()) {
             System.out.printf("NOT TESTED: PostgreSQL %d is not installed%n", version);
         }
-        assumeTrue(programs.isPresent(), () -> "PostgreSQL " + version + " is not installed");
+        assumeTrue(binDir.isPresent(), () -> "PostgreSQL " + version + " is not installed");
         try (ClusterHarness harness = ClusterHarness.create("postgres-" + version, 3, ClusterHarness.SHORT_TTL)
-                .withPostgres(programs.get())
+                .withPostgres(binDir.get())
                 // With primary_start_timeout 0, the agent does not restart a crashed primary, and another node takes
                 // over at once.
                 .withDynamic("primary_start_timeout", 0)
@@ -53,7 +53,8 @@ class PostgresVersionsIT {
             harness.awaitAllStreaming();
             harness.awaitInLog(old, "running pg_rewind from");
 
-            assertThat(SwitchoverIT.handOver(harness, next, "/switchover", SwitchoverIT.switchoverBody(next, old)))
+            assertThat(SwitchoverIT.requestHandover(
+                            harness, next, "/switchover", SwitchoverIT.switchoverBody(next, old)))
                     .isEqualTo("200 Successfully switched over to \"%s\"".formatted(old.name()));
             harness.awaitAllStreaming();
             assertThat(SwitchoverIT.missingRows(harness, old)).isEmpty();

@@ -75,8 +75,8 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
             harness.awaitInLog(standby, "No progress for", "'pg_ctl promote'");
 
             assertThat(CtlProgram.viaDcs(standby, "", "pause").exit()).isZero();
-            harness.await(
-                    "the pause", () -> harness.getJson(standby, "/patroni").containsKey("pause"));
+            harness.await("maintenance mode", () -> harness.getJson(standby, "/patroni")
+                    .containsKey("pause"));
             // Do the equivalent of pg_ctl promote: create the promote file and send SIGUSR1 to the postmaster.
             Files.createFile(standby.dataDir().resolve("promote"));
             ClusterHarness.signal("USR1", harness.postmasterPid(standby).orElseThrow());
@@ -106,7 +106,7 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
     }
 
     static void awaitReplay(ClusterHarness harness, DemoNode primary, DemoNode standby) throws Exception {
-        harness.await(standby.name() + " has replayed all WAL", () -> Optional.of(
+        harness.await(standby.name() + " to replay all WAL", () -> Optional.of(
                         harness.awaitValue(standby, "SELECT pg_last_wal_replay_lsn()"))
                 .equals(harness.query(primary, "SELECT pg_current_wal_insert_lsn()")));
     }
@@ -117,7 +117,7 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
                 Map.of("use_pg_rewind", false, "remove_data_directory_on_diverged_timelines", true);
         try (ClusterHarness harness = cluster("idle-reboot", 2, removing).started()) {
             DemoNode old = harness.leader();
-            Path witness = Files.createFile(old.dataDir().resolve("not-removed"));
+            Path marker = Files.createFile(old.dataDir().resolve("not-removed"));
             awaitReplay(harness, old, harness.nodesExcept(old).get(0));
             harness.killAgentAndPostgres(old);
             DemoNode next = harness.awaitLeaderOtherThan(old);
@@ -126,7 +126,7 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
             harness.start(old);
 
             assertThat(harness.awaitValue(old, "SELECT x FROM t")).isEqualTo("42");
-            assertThat(witness).exists();
+            assertThat(marker).exists();
         }
     }
 

@@ -63,7 +63,7 @@ class PrimaryFaultsIT {
             aKilledPostgresIsRestartedInPlace(harness, first);
             aKilledGuardIsReplacedAndNothingElseHappens(harness, first);
             DemoNode second = thePostgresOfAKilledAgentIsKilledBeforeAnotherNodeLeads(harness, first);
-            DemoNode third = thePostgresOfAFrozenAgentIsKilledAndTheAgentFollowsWhenItWakes(harness, second);
+            DemoNode third = thePostgresOfAFrozenAgentIsKilledAndTheAgentFollowsWhenItResumes(harness, second);
             aStoppedBackendOfAKilledAgentIsDeadBeforeAnotherNodeLeads(harness, third);
             inPauseAKilledAgentLeavesPostgresAlone(harness, harness.leader());
         }
@@ -122,7 +122,7 @@ class PrimaryFaultsIT {
         return next;
     }
 
-    private static DemoNode thePostgresOfAFrozenAgentIsKilledAndTheAgentFollowsWhenItWakes(
+    private static DemoNode thePostgresOfAFrozenAgentIsKilledAndTheAgentFollowsWhenItResumes(
             ClusterHarness harness, DemoNode old) throws Exception {
         long frozen = System.nanoTime();
         harness.freezeAgent(old);
@@ -156,11 +156,11 @@ class PrimaryFaultsIT {
             config.put("pause", true);
             return config;
         });
-        harness.await("the leader has seen the pause", () -> harness.client()
+        harness.await("the leader to report maintenance mode", () -> harness.client()
                 .document(leader, "/patroni")
                 .map(d -> d.get("pause"))
                 .equals(Optional.of(true)));
-        harness.await("the guard is disarmed", () -> harness.client()
+        harness.await("the guard to be disarmed", () -> harness.client()
                 .document(leader, "/regent/explain")
                 .map(d -> d.get("guard_armed"))
                 .equals(Optional.of(false)));
@@ -199,7 +199,7 @@ class PrimaryFaultsIT {
                 config.put("ttl", 90);
                 return config;
             });
-            harness.await("the leader remembers it", () -> Files.readString(
+            harness.await("the new ttl in patroni.dynamic.json", () -> Files.readString(
                             leader.dataDir().resolve("patroni.dynamic.json"))
                     .matches("(?s).*\"ttl\":\\s*90.*"));
             restartAgent(harness, leader, postmaster, 15);
@@ -215,7 +215,8 @@ class PrimaryFaultsIT {
         harness.killAgent(leader);
         harness.start(leader);
 
-        harness.await("it leads again", () -> harness.status(leader, "/primary").equals(Optional.of(200)));
+        harness.await("the restarted agent to be the leader again", () -> harness.status(leader, "/primary")
+                .equals(Optional.of(200)));
         harness.awaitWritesOn(leader, killed + TimeUnit.SECONDS.toNanos(seconds));
         assertThat(postmaster(leader)).as(harness.logsOf(leader)).isEqualTo(postmaster);
         assertThat(harness.leader()).as(harness.logsOf(leader)).isEqualTo(leader);

@@ -62,11 +62,13 @@ class QuorumFaultsIT {
         for (DemoNode other : others) {
             harness.killAgentAndPostgres(other);
         }
-        harness.await(
-                "the primary is read-only", () -> harness.isInRecovery(leader).equals(Optional.of(true)));
+        harness.await("the primary to become read-only", () -> harness.isInRecovery(leader)
+                .equals(Optional.of(true)));
         int acknowledged = harness.writer(leader).acks().size();
         TimeUnit.SECONDS.sleep(3);
-        assertThat(harness.writer(leader).acks()).as("no write got through").hasSize(acknowledged);
+        assertThat(harness.writer(leader).acks())
+                .as("no further write was acknowledged")
+                .hasSize(acknowledged);
 
         long returned = System.nanoTime();
         harness.start(others.get(0));
@@ -78,7 +80,7 @@ class QuorumFaultsIT {
 
     private static DemoNode awaitWritableNode(ClusterHarness harness, long since) throws Exception {
         DemoNode[] found = new DemoNode[1];
-        harness.await("somebody takes writes", () -> harness.nodes().stream()
+        harness.await("a node to accept writes", () -> harness.nodes().stream()
                 .filter(node -> harness.writer(node).firstAfter(since).isPresent())
                 .findFirst()
                 .map(node -> found[0] = node)
@@ -119,7 +121,7 @@ class QuorumFaultsIT {
         for (DemoNode node : harness.nodes()) {
             Process agent = harness.cluster().agent(node).orElseThrow();
             assertThat(agent.waitFor(ClusterHarness.WAIT_TIMEOUT.toSeconds(), TimeUnit.SECONDS))
-                    .as(node.name() + " ended")
+                    .as(node.name() + " exited")
                     .isTrue();
             assertThat(agent.exitValue()).as(node.name()).isZero();
             assertThat(harness.isPostgresAlive(node)).isFalse();
@@ -158,7 +160,7 @@ class QuorumFaultsIT {
 
         harness.start(leader);
 
-        harness.await("the primary of the former agent is stopped", () -> ClusterHarness.isDead(postmaster));
+        harness.await("the unsupervised primary to be stopped", () -> ClusterHarness.isDead(postmaster));
         harness.awaitInLog(leader, "neither an agent nor an armed guard supervises it");
         for (DemoNode other : harness.nodesExcept(leader)) {
             harness.thawAgent(other);
@@ -190,10 +192,10 @@ class QuorumFaultsIT {
         }
     }
 
-    private static void wipe(Path folder) throws Exception {
+    private static void wipe(Path directory) throws Exception {
         List<Path> all;
-        try (Stream<Path> walk = Files.walk(folder)) {
-            all = new ArrayList<>(walk.filter(p -> !p.equals(folder)).toList());
+        try (Stream<Path> walk = Files.walk(directory)) {
+            all = new ArrayList<>(walk.filter(p -> !p.equals(directory)).toList());
         }
         java.util.Collections.reverse(all);
         for (Path path : all) {
@@ -207,11 +209,11 @@ class QuorumFaultsIT {
      */
     private static void deletingTheLeaderKeyCausesNoSplitBrain(ClusterHarness harness, DemoNode old) throws Exception {
         harness.awaitWritesOn(old, System.nanoTime());
-        try (Dcs store = harness.connectToDcs()) {
-            store.readAll("/service/demo", DCS_TIMEOUT);
+        try (Dcs dcs = harness.connectToDcs()) {
+            dcs.readAll("/service/demo", DCS_TIMEOUT);
             long killed = System.nanoTime();
             harness.killAgent(old);
-            store.delete("/service/demo/leader", Expect.anything(), DCS_TIMEOUT);
+            dcs.delete("/service/demo/leader", Expect.anything(), DCS_TIMEOUT);
 
             DemoNode next = harness.awaitLeaderOtherThan(old);
             assertThat(harness.isPostgresAlive(old)).isFalse();
@@ -228,21 +230,21 @@ class QuorumFaultsIT {
      */
     private static void deletingAllKeysCausesNoSplitBrain(ClusterHarness harness, DemoNode old) throws Exception {
         harness.awaitWritesOn(old, System.nanoTime());
-        try (Dcs store = harness.connectToDcs()) {
+        try (Dcs dcs = harness.connectToDcs()) {
             // Establish the test's DCS connection with a first read before killing the agent, because the agent's
             // embedded ZooKeeper server dies with it.
-            store.readAll("/service/demo", DCS_TIMEOUT);
+            dcs.readAll("/service/demo", DCS_TIMEOUT);
 
             long killed = System.nanoTime();
             harness.killAgent(old);
             List<String> keys = new ArrayList<>(
-                    store.readAll("/service/demo", DCS_TIMEOUT).entries().keySet());
+                    dcs.readAll("/service/demo", DCS_TIMEOUT).entries().keySet());
             keys.removeIf(key -> key.endsWith("/initialize"));
             // Delete the leader key last. If it vanished while the other keys still existed, the agents would assume
             // that an operator had deleted it, not that the DCS had lost its data.
             keys.sort(Comparator.comparing(key -> key.endsWith("/leader")));
             for (String key : keys) {
-                store.delete(key, Expect.anything(), DCS_TIMEOUT);
+                dcs.delete(key, Expect.anything(), DCS_TIMEOUT);
             }
 
             DemoNode next = harness.awaitLeaderOtherThan(old);

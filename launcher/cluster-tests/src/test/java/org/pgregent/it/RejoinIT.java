@@ -86,7 +86,7 @@ class RejoinIT {
         });
         harness.start(standby);
         Process agent = harness.cluster().agent(standby).orElseThrow();
-        harness.await("its agent ends", () -> !agent.isAlive());
+        harness.await("the standby's agent to exit", () -> !agent.isAlive());
         assertThat(agent.exitValue()).isEqualTo(1);
         harness.awaitInLog(standby, "No initialize key in DCS", "aborting start");
         assertThat(harness.isStandby(standby)).isTrue();
@@ -110,7 +110,7 @@ class RejoinIT {
         long before = countFiles(old.dataDir());
 
         harness.start(old);
-        harness.await("it says why it does not follow", () -> harness.client()
+        harness.await("the agent to report why it does not follow the leader", () -> harness.client()
                 .lastReason(old)
                 .map(b -> b.contains("use_pg_rewind") && b.contains("data directory is kept"))
                 .orElse(false));
@@ -119,13 +119,13 @@ class RejoinIT {
         assertThat(harness.isPostgresAlive(old)).isFalse();
         assertThat(old.dataDir().resolve("PG_VERSION")).exists();
         assertThat(countFiles(old.dataDir())).isGreaterThanOrEqualTo(before / 2);
-        try (Stream<Path> beside = Files.list(old.directory())) {
-            assertThat(beside.map(p -> p.getFileName().toString())).noneMatch(n -> n.contains("failed"));
+        try (Stream<Path> siblings = Files.list(old.directory())) {
+            assertThat(siblings.map(p -> p.getFileName().toString())).noneMatch(n -> n.contains("failed"));
         }
     }
 
-    private static long countFiles(Path folder) throws IOException {
-        try (Stream<Path> walk = Files.walk(folder)) {
+    private static long countFiles(Path directory) throws IOException {
+        try (Stream<Path> walk = Files.walk(directory)) {
             return walk.filter(Files::isRegularFile).count();
         }
     }
@@ -134,19 +134,19 @@ class RejoinIT {
     void aNodeKilledDuringBootstrapDoesNotBlockTheOthersAndRejoins() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("bootstrap-killed", 3, ClusterHarness.SHORT_TTL)) {
             harness.cluster().startAll();
-            DemoNode[] making = new DemoNode[1];
-            harness.await("initdb has begun", () -> {
+            DemoNode[] bootstrapping = new DemoNode[1];
+            harness.await("initdb to begin", () -> {
                 for (DemoNode node : harness.nodes()) {
                     if (Files.exists(node.dataDir().resolve("PG_VERSION"))) {
-                        making[0] = node;
+                        bootstrapping[0] = node;
                     }
                 }
-                return making[0] != null;
+                return bootstrapping[0] != null;
             });
-            harness.killAgent(making[0]);
-            killAllOf(making[0].dataDir());
+            harness.killAgent(bootstrapping[0]);
+            killAllOf(bootstrapping[0].dataDir());
 
-            harness.start(making[0]);
+            harness.start(bootstrapping[0]);
             harness.awaitAllStreaming();
             String systemId = harness.awaitValue(harness.leader(), SYSTEM_ID);
             for (DemoNode node : harness.nodes()) {
@@ -162,8 +162,7 @@ class RejoinIT {
     }
 
     /**
-     * Reads the command line from {@code /proc}. ProcessHandle returns none if the executable of another user's process
-     * is hidden, as in a container.
+     * Reads the command line from {@code /proc}. ProcessHandle.info() omits the command line if it cannot see the executable, as happens for another user's process in a container.
      */
     private static String commandLine(ProcessHandle process) {
         try {
@@ -174,7 +173,7 @@ class RejoinIT {
     }
 
     @Test
-    void aPrimaryWhoseDiskIsFullIsReplacedAndComesBackWhenThereIsRoom() throws Exception {
+    void aPrimaryWhoseDiskIsFullIsReplacedAndRejoinsWhenSpaceIsFreed() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("disk-full", 3, ClusterHarness.SHORT_TTL)) {
             DemoNode small = harness.nodes().get(0);
             Path disk = Files.createDirectories(small.directory().resolve("disk"));
@@ -203,7 +202,7 @@ class RejoinIT {
                 Path filler = disk.resolve("filler");
                 mounted.fill(filler);
                 long since = System.nanoTime();
-                harness.await("PostgreSQL has run out of space, and another node leads", () -> {
+                harness.await("PostgreSQL to run out of disk space and another node to become the leader", () -> {
                     // Each WAL switch needs a new segment file. PostgreSQL crashes when the disk has no space for one.
                     harness.query(small, "SELECT pg_logical_emit_message(false, 'fill', repeat('x', 1000000))");
                     harness.query(small, "SELECT pg_switch_wal()");
@@ -227,17 +226,17 @@ class RejoinIT {
     @Test
     void aStandbyIsClonedOnlyIntoAnEmptyDataDirectory() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("not-empty", 3, ClusterHarness.SHORT_TTL)) {
-            DemoNode strange = harness.nodes().get(2);
-            Files.createDirectories(strange.dataDir());
-            Path precious = Files.writeString(strange.dataDir().resolve("precious"), "of somebody");
-            // Remove the bootstrap section of this node, so that it cannot run initdb. The third node, started last,
-            // must bootstrap the cluster, even though the node with the non-empty data directory was started before it.
+            DemoNode nonEmpty = harness.nodes().get(2);
+            Files.createDirectories(nonEmpty.dataDir());
+            Path existingFile = Files.writeString(nonEmpty.dataDir().resolve("precious"), "of somebody");
+            // Remove the bootstrap section of one empty node, so that it cannot run initdb. The other empty node starts
+            // last and must bootstrap the cluster.
             DemoNode other = harness.nodes().get(0);
             harness.edit(other, config -> {
                 config.remove("bootstrap");
                 return config;
             });
-            harness.start(strange);
+            harness.start(nonEmpty);
             harness.start(other);
             // Start the last node too, because the embedded ZooKeeper ensemble first forms only when all its servers
             // are up. Remove its bootstrap section for now, so that it does not run initdb before the node with the
@@ -249,20 +248,21 @@ class RejoinIT {
                 return config;
             });
             harness.start(last);
-            harness.await("it refuses", () -> harness.logOf(strange).contains("not empty"));
+            harness.await("the agent to reject the non-empty data directory", () -> harness.logOf(nonEmpty)
+                    .contains("not empty"));
             harness.terminate(last);
             harness.edit(last, config -> complete);
             harness.start(last);
-            harness.await("the others are there", () -> harness.client()
+            harness.await("a leader and a streaming standby", () -> harness.client()
                     .members()
                     .map(Map::values)
                     .map(m -> m.stream().anyMatch(x -> x.leads()) && m.stream().anyMatch(x -> x.streams()))
                     .orElse(false));
-            harness.await("it says why it does not clone", () -> harness.client()
-                    .lastReason(strange)
+            harness.await("the agent to report why it takes no base backup", () -> harness.client()
+                    .lastReason(nonEmpty)
                     .map(b -> b.contains("not empty"))
                     .orElse(false));
-            assertThat(precious).hasContent("of somebody");
+            assertThat(existingFile).hasContent("of somebody");
         }
     }
 }

@@ -42,20 +42,22 @@ class ReloadIT {
             });
             harness.signalAgent(node, "HUP");
 
-            harness.await("the new parameter in force", () -> harness.query(node, "SHOW work_mem")
+            harness.await("the new parameter to take effect", () -> harness.query(node, "SHOW work_mem")
                     .equals(Optional.of("7MB")));
             harness.await("the new tag", () -> harness.client()
                     .document(node, "/patroni")
                     .map(status -> String.valueOf(status.get("tags")))
                     .orElse("")
                     .contains("rack=r7"));
-            harness.await("the new rules", () -> Files.readString(node.dataDir().resolve("pg_hba.conf"))
+            harness.await("the new pg_hba.conf rules", () -> Files.readString(
+                            node.dataDir().resolve("pg_hba.conf"))
                     .contains("local all all scram-sha-256"));
-            harness.await("what waits for a restart is named, which comes last", () -> harness.logOf(node)
-                    .contains("take effect only after a restart of this agent: postgresql.bin_name.postgres"));
+            harness.await(
+                    "the last log line of the reload, which lists the settings that need a restart",
+                    () -> harness.logOf(node)
+                            .contains("take effect only after a restart of this agent: postgresql.bin_name.postgres"));
             harness.awaitInLog(node, "ignored by this version: thread_pool_size");
-            harness.await("a line that only the new level lets through", () -> harness.logOf(node)
-                    .contains("DEBUG: "));
+            harness.await("a DEBUG line in the log", () -> harness.logOf(node).contains("DEBUG: "));
 
             String before = String.valueOf(harness.getJson(node, "/patroni").get("pending_restart_reason"));
             assertThat(before).doesNotContain("listen_addresses");
@@ -65,7 +67,7 @@ class ReloadIT {
                 return config;
             });
             harness.signalAgent(node, "HUP");
-            harness.await("the flag that PostgreSQL has to be restarted for its addresses", () -> harness.client()
+            harness.await("listen_addresses in pending_restart_reason", () -> harness.client()
                     .document(node, "/patroni")
                     .map(status -> String.valueOf(status.get("pending_restart_reason")))
                     .orElse("")
@@ -74,12 +76,9 @@ class ReloadIT {
             // Set postgresql.database in the dynamic configuration. The node's local file does not override it, so the
             // agent must reconnect to template1.
             OperationsIT.configure(node, "{\"postgresql\": {\"database\": \"template1\"}}");
-            harness.await(
-                    "the agent's connection to the database that the cluster's configuration names",
-                    () -> harness.query(
-                                    node,
-                                    "SELECT datname FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'")
-                            .equals(Optional.of("template1")));
+            harness.await("the agent to connect to template1", () -> harness.query(
+                            node, "SELECT datname FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'")
+                    .equals(Optional.of("template1")));
             assertThat(request(node, "POST", "/restart", "{}")).isEqualTo("200 restarted successfully");
             assertThat(harness.awaitValue(node, "SHOW listen_addresses")).isEqualTo("127.0.0.2,127.0.0.1");
 
@@ -94,7 +93,7 @@ class ReloadIT {
 
             Files.delete(node.configFile());
             harness.signalAgent(node, "HUP");
-            harness.await("the second refusal", () -> harness.logOf(node)
+            harness.await("the second reload to fail", () -> harness.logOf(node)
                     .contains("does not exist or its directory is not accessible"));
             assertThat(tags(harness, node)).contains("rack=r7");
             assertThat(harness.cluster().agent(node).orElseThrow().isAlive()).isTrue();

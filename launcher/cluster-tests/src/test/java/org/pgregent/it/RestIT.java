@@ -65,7 +65,7 @@ class RestIT {
             enableTls(harness);
             DemoNode old = leader(harness, harness.nodes());
             harness.await(
-                    "addresses over TLS on record",
+                    "HTTPS URLs for all members in /cluster",
                     () -> get(old, "/cluster").body().split("https://", -1).length == 4);
 
             String metrics = get(old, "/metrics").body();
@@ -79,7 +79,7 @@ class RestIT {
             harness.killAgentAndPostgres(old);
             DemoNode next = leader(harness, harness.nodesExcept(old));
             harness.await(
-                    "the failover's times",
+                    "the failover timings",
                     () -> get(next, "/regent/explain").body().contains("last_failover"));
             Map<String, Object> explained =
                     Json.object(get(next, "/regent/explain").body()).orElseThrow();

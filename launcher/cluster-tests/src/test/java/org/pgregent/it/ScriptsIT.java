@@ -28,31 +28,31 @@ class ScriptsIT {
     private static final List<String> EVENTS =
             List.of("on_start", "on_stop", "on_restart", "on_reload", "on_role_change");
 
-    private Path folder;
+    private Path directory;
 
     @BeforeEach
-    void writeTheCommand() throws IOException {
-        folder = Files.createTempDirectory("pgregent-scripts");
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
+    void writeRecordingScript() throws IOException {
+        directory = Files.createTempDirectory("pgregent-scripts");
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxrwxrwx"));
         Path command = Files.writeString(
-                folder.resolve("note"),
-                "#!/bin/bash\nnode=$1; shift\necho \"$*\" >> \"" + folder + "/$node\"\n"
-                        + "[ \"$1\" != pre_promote ] || [ ! -e \"" + folder + "/forbidden-$node\" ]\n");
+                directory.resolve("note"),
+                "#!/bin/bash\nnode=$1; shift\necho \"$*\" >> \"" + directory + "/$node\"\n"
+                        + "[ \"$1\" != pre_promote ] || [ ! -e \"" + directory + "/forbidden-$node\" ]\n");
         Files.setPosixFilePermissions(command, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
     @AfterEach
     void remove() throws IOException {
-        try (var files = Files.list(folder)) {
+        try (var files = Files.list(directory)) {
             for (Path file : files.toList()) {
                 Files.delete(file);
             }
         }
-        Files.delete(folder);
+        Files.delete(directory);
     }
 
     private Map<String, Object> withScripts(DemoNode node, Map<String, Object> config) {
-        String command = folder.resolve("note") + " " + node.name() + " ";
+        String command = directory.resolve("note") + " " + node.name() + " ";
         Map<String, Object> callbacks = new LinkedHashMap<>();
         EVENTS.forEach(event -> callbacks.put(event, command + "told"));
         Map<String, Object> postgresql = ClusterHarness.section(config, "postgresql");
@@ -74,7 +74,7 @@ class ScriptsIT {
     }
 
     private List<String> allInvocations(DemoNode node) throws IOException {
-        Path file = folder.resolve(node.name());
+        Path file = directory.resolve(node.name());
         return Files.exists(file) ? Files.readAllLines(file) : List.of();
     }
 
@@ -86,12 +86,12 @@ class ScriptsIT {
         }
         try {
             harness.await(
-                    "all that is told on " + node.name(),
+                    "all script invocations on " + node.name(),
                     () -> invocations(node).size() >= lines.size());
         } finally {
             assertThat(invocations(node)).as(node.name()).isEqualTo(lines);
         }
-        Files.delete(folder.resolve(node.name()));
+        Files.delete(directory.resolve(node.name()));
     }
 
     private static String switchover(DemoNode leader, DemoNode candidate) throws Exception {
@@ -115,22 +115,22 @@ class ScriptsIT {
             awaitAndClear(harness, first, connection, "on_start primary");
             awaitAndClear(harness, second, "on_start replica");
 
-            Files.createFile(folder.resolve("forbidden-" + second.name()));
+            Files.createFile(directory.resolve("forbidden-" + second.name()));
             switchover(first, second);
             harness.await(
-                    "the key came back",
+                    "the first node to regain the leader key",
                     () -> harness.logOf(second).contains("Promotion cancelled")
                             && harness.client().leader().filter(first::equals).isPresent());
             harness.awaitAllStreaming();
-            harness.await("all that is told of it, which comes last", () -> invocations(first)
+            harness.await("the final on_role_change callback", () -> invocations(first)
                     .contains("told on_role_change primary demo"));
             assertThat(invocations(second)).contains("pre_promote").noneMatch(line -> line.contains("primary"));
             assertThat(invocations(first))
                     .startsWith("before_stop", "told on_stop demoted demo")
                     .endsWith("told on_role_change primary demo");
-            Files.delete(folder.resolve("forbidden-" + second.name()));
-            Files.delete(folder.resolve(first.name()));
-            Files.delete(folder.resolve(second.name()));
+            Files.delete(directory.resolve("forbidden-" + second.name()));
+            Files.delete(directory.resolve(first.name()));
+            Files.delete(directory.resolve(second.name()));
 
             assertThat(switchover(first, second)).startsWith("200 Successfully switched over to");
             harness.awaitAllStreaming();
@@ -147,9 +147,10 @@ class ScriptsIT {
                 return config;
             });
             harness.signalAgent(second, "HUP");
-            harness.await("the reload is told", () -> !allInvocations(second).isEmpty());
+            harness.await(
+                    "the on_reload callback", () -> !allInvocations(second).isEmpty());
             assertThat(allInvocations(second)).containsExactly("told on_reload primary demo");
-            Files.delete(folder.resolve(second.name()));
+            Files.delete(directory.resolve(second.name()));
 
             harness.terminate(first);
             awaitAndClear(harness, first, "before_stop", "on_stop replica");

@@ -156,26 +156,26 @@ class SecretsIT {
             }
             stopWatcher(watcher);
             assertThat(processes)
-                    .as("processes that were looked at")
+                    .as("scanned processes")
                     .anyMatch(text -> text.contains("pg_rewind"))
                     .anyMatch(text -> text.contains("org.pgregent.launcher.Main"));
             scanFiles(harness.cluster().directory());
-            assertThat(logs).as("logs that were looked at").contains(EXPECTED_LOG_LINES);
+            assertThat(logs).as("scanned logs").contains(EXPECTED_LOG_LINES);
             assertThat(leaks).isEmpty();
         }
     }
 
     @Test
     void credentialsOfAnUnreachableDcsAreNotShown() throws Exception {
-        for (DcsCase store : DCS_CASES) {
+        for (DcsCase dcsCase : DCS_CASES) {
             try (ClusterHarness harness =
-                    ClusterHarness.create("secrets-" + store.section(), 1, ClusterHarness.SHORT_TTL)) {
+                    ClusterHarness.create("secrets-" + dcsCase.section(), 1, ClusterHarness.SHORT_TTL)) {
                 DemoNode node = harness.nodes().get(0);
                 harness.edit(node, config -> {
                     config.remove("zookeeper");
-                    config.put(store.section(), store.settings());
-                    for (String key : store.secrets()) {
-                        String place = store.section() + "." + key;
+                    config.put(dcsCase.section(), dcsCase.settings());
+                    for (String key : dcsCase.secrets()) {
+                        String place = dcsCase.section() + "." + key;
                         secrets.put(place, "planted-" + UUID.randomUUID());
                         put(config, place, secrets.get(place));
                     }
@@ -188,7 +188,7 @@ class SecretsIT {
                 scanPrintedConfiguration(node);
                 scanCtlOutput(node);
                 harness.signalAgent(node, "TERM");
-                harness.await("the end", () -> !harness.cluster()
+                harness.await("the agent to exit", () -> !harness.cluster()
                         .agent(node)
                         .map(Process::isAlive)
                         .orElse(false));
@@ -208,7 +208,7 @@ class SecretsIT {
 
     private static void stopWatcher(Thread watcher) throws InterruptedException {
         assertThat(watcher.isAlive())
-                .as("processes were looked at all the time")
+                .as("the process scanner ran until the end")
                 .isTrue();
         watcher.interrupt();
         watcher.join();
@@ -217,9 +217,9 @@ class SecretsIT {
     /** Scans the output of {@code regentctl} for secrets. The commands may fail if the DCS is unreachable. */
     private void scanCtlOutput(DemoNode node) throws IOException, InterruptedException {
         for (String command : List.of("list", "show-config", "dsn", "explain")) {
-            CtlProgram.Result ran = CtlProgram.viaDcs(node, "", command);
-            assertThat(ran.stdout() + ran.stderr()).as(command).isNotEmpty();
-            scan("what regentctl " + command + " says", ran.stdout() + ran.stderr());
+            CtlProgram.Result result = CtlProgram.viaDcs(node, "", command);
+            assertThat(result.stdout() + result.stderr()).as(command).isNotEmpty();
+            scan("the output of regentctl " + command, result.stdout() + result.stderr());
         }
     }
 
@@ -227,7 +227,7 @@ class SecretsIT {
         DemoNode first = harness.leader();
         DemoNode second = harness.nodesExcept(first).get(0);
         String body = "{\"leader\": \"%s\", \"candidate\": \"%s\"}".formatted(first.name(), second.name());
-        assertThat(SwitchoverIT.handOver(harness, () -> sendRequest(first, "POST", "/switchover", body)))
+        assertThat(SwitchoverIT.requestHandover(harness, () -> sendRequest(first, "POST", "/switchover", body)))
                 .startsWith("200 ");
         harness.awaitAllStreaming();
         scanRestResponses(harness);
@@ -247,7 +247,7 @@ class SecretsIT {
         });
         harness.signalAgent(first, "HUP");
         harness.await(
-                "the configuration read again", () -> harness.logOf(first).contains("changed settings now in effect"));
+                "the configuration reload", () -> harness.logOf(first).contains("changed settings now in effect"));
         // Put the password where a mapping is expected and reload. The resulting error must name the key without
         // quoting the invalid value, because that would leak the password.
         harness.edit(first, config -> {
@@ -255,7 +255,7 @@ class SecretsIT {
             return config;
         });
         harness.signalAgent(first, "HUP");
-        harness.await("the refusal", () -> harness.logOf(first).contains("Configuration reload failed"));
+        harness.await("the reload to fail", () -> harness.logOf(first).contains("Configuration reload failed"));
         harness.edit(first, config -> {
             put(config, "restapi.authentication", Map.of());
             put(config, "restapi.authentication.username", USER);
@@ -269,19 +269,19 @@ class SecretsIT {
         for (DemoNode node : harness.nodes()) {
             for (String path :
                     List.of("/patroni", "/cluster", "/config", "/history", "/metrics", "/regent/explain", "/else")) {
-                scan("the answer to " + path, sendRequest(node, "GET", path, ""));
+                scan("the response to " + path, sendRequest(node, "GET", path, ""));
             }
         }
-        scan("a refusal", sendRequest(harness.nodes().get(0), "PATCH", "/config", "{\"ttl\": \"x\"}"));
+        scan("an error response", sendRequest(harness.nodes().get(0), "PATCH", "/config", "{\"ttl\": \"x\"}"));
     }
 
     private String sendRequest(DemoNode node, String method, String path, String body)
             throws IOException, InterruptedException {
-        String login = USER + ":" + secrets.get("restapi.authentication.password");
+        String credentials = USER + ":" + secrets.get("restapi.authentication.password");
         HttpRequest request = HttpRequest.newBuilder(URI.create(node.url(path)))
                 .header(
                         "Authorization",
-                        "Basic " + Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)))
+                        "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8)))
                 .method(method, BodyPublishers.ofString(body))
                 .build();
         var response = HttpClient.newHttpClient().send(request, BodyHandlers.ofString());
@@ -291,9 +291,9 @@ class SecretsIT {
 
     /** Scans the output of {@code --print-effective-config} and {@code --validate-config --print} for secrets. */
     private void scanPrintedConfiguration(DemoNode node) {
-        for (List<String> question : List.of(
+        for (List<String> options : List.of(
                 List.of("--print-effective-config"), List.of("--validate-config", "--ignore-listen-port", "--print"))) {
-            List<String> arguments = new ArrayList<>(question);
+            List<String> arguments = new ArrayList<>(options);
             arguments.add(node.configFile().toString());
             try {
                 Process program = new ProcessBuilder(
@@ -302,7 +302,7 @@ class SecretsIT {
                         .start();
                 String output = new String(program.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
                 assertThat(output).contains("scope: demo");
-                scan("what " + question.get(0) + " prints", output);
+                scan("the output of " + options.get(0), output);
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
@@ -347,12 +347,12 @@ class SecretsIT {
      * Scans all logs and all world-readable files for secrets. Files that vanish during the scan are skipped, because a
      * guard process deletes its files when it exits.
      */
-    private void scanFiles(Path folder) throws IOException {
-        Files.walkFileTree(folder, new SimpleFileVisitor<>() {
+    private void scanFiles(Path directory) throws IOException {
+        Files.walkFileTree(directory, new SimpleFileVisitor<>() {
             @Override
             public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
                 if (attributes.isRegularFile() && (file.toString().endsWith(".log") || isWorldReadable(file))) {
-                    scan(folder.relativize(file).toString(), readOrEmpty(file));
+                    scan(directory.relativize(file).toString(), readOrEmpty(file));
                 }
                 return FileVisitResult.CONTINUE;
             }

@@ -238,7 +238,8 @@ class SettingsBadDaysIT extends SharedCluster {
     @Test
     void theLeaderIsRenamedInPause() throws Exception {
         SyncSteps.patch(harness, "{\"pause\": true}");
-        harness.await("the pause", () -> harness.getJson(primary, "/patroni").containsKey("pause"));
+        harness.await(
+                "maintenance mode", () -> harness.getJson(primary, "/patroni").containsKey("pause"));
 
         for (String name : List.of("renamed", primary.name())) {
             rename(primary, name);

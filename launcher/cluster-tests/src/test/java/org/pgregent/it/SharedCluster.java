@@ -115,7 +115,7 @@ abstract class SharedCluster {
         }
         // Also accept the response "Switchover status unknown", which the REST API returns if it stops waiting for a
         // slow switchover. The next line verifies the outcome.
-        assertThat(SwitchoverIT.handOver(
+        assertThat(SwitchoverIT.requestHandover(
                         harness, leader, "/switchover", SwitchoverIT.switchoverBody(leader, candidate)))
                 .matches("200 .*|503 Switchover status unknown.*");
         assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(candidate);
@@ -140,7 +140,7 @@ abstract class SharedCluster {
         for (DemoNode node : harness.nodes()) {
             Path file = node.dataDir().resolve("postgresql.conf");
             harness.await(
-                    name + " in the file of " + node.name(),
+                    name + " in postgresql.conf on " + node.name(),
                     () -> value == null
                             ? !Files.readString(file).contains("\n" + name + " = ")
                             : Files.readString(file).contains(name + " = '" + value + "'"));

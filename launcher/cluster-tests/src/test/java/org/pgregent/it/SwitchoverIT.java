@@ -34,8 +34,7 @@ class SwitchoverIT {
     private static final int MAX_ATTEMPTS = 3;
 
     /**
-     * Sends a REST request and returns the status code and body. Retries while the agent reports that the DCS did not
-     * respond: the embedded quorum may need a moment to recover when an agent is frozen.
+     * Sends a REST request and returns the status code and body. Retries while the agent reports that the DCS did not respond. Freezing an agent also freezes its embedded ZooKeeper server, and the quorum may need a moment to recover.
      */
     static String request(DemoNode node, String method, String path, String body)
             throws IOException, InterruptedException {
@@ -50,9 +49,9 @@ class SwitchoverIT {
                                     .method(method, BodyPublishers.ofString(body))
                                     .build(),
                             BodyHandlers.ofString());
-            String answer = response.statusCode() + " " + response.body();
-            if (!answer.startsWith("503 the DCS did not ") || System.nanoTime() - end > 0) {
-                return answer;
+            String result = response.statusCode() + " " + response.body();
+            if (!result.startsWith("503 the DCS did not ") || System.nanoTime() - end > 0) {
+                return result;
             }
             Thread.sleep(100);
         }
@@ -68,11 +67,11 @@ class SwitchoverIT {
      * seconds is not a candidate, which can happen to any member on a busy machine.
      */
     static String retryIfNoCandidate(HandoverRequest handover) throws IOException, InterruptedException {
-        String answer = handover.send();
-        for (int tries = 1; tries < MAX_ATTEMPTS && answer.contains("no good candidates have been found"); tries++) {
-            answer = handover.send();
+        String result = handover.send();
+        for (int tries = 1; tries < MAX_ATTEMPTS && result.contains("no good candidates have been found"); tries++) {
+            result = handover.send();
         }
-        return answer;
+        return result;
     }
 
     /**
@@ -80,23 +79,24 @@ class SwitchoverIT {
      * {@link #retryIfNoCandidate} does, and also if the leader cancelled the operation because a member stopped
      * responding.
      */
-    static String handOver(ClusterHarness harness, HandoverRequest handover) throws IOException, InterruptedException {
+    static String requestHandover(ClusterHarness harness, HandoverRequest handover)
+            throws IOException, InterruptedException {
         long before = countUnreachableMessages(harness);
-        String answer = retryIfNoCandidate(handover);
-        for (int tries = 1; tries < MAX_ATTEMPTS && answer.contains("over failed"); tries++) {
+        String result = retryIfNoCandidate(handover);
+        for (int tries = 1; tries < MAX_ATTEMPTS && result.contains("over failed"); tries++) {
             long now = countUnreachableMessages(harness);
             if (now == before) {
                 break;
             }
             before = now;
-            answer = retryIfNoCandidate(handover);
+            result = retryIfNoCandidate(handover);
         }
-        return answer;
+        return result;
     }
 
-    static String handOver(ClusterHarness harness, DemoNode node, String path, String body)
+    static String requestHandover(ClusterHarness harness, DemoNode node, String path, String body)
             throws IOException, InterruptedException {
-        return handOver(harness, () -> request(node, "POST", path, body));
+        return requestHandover(harness, () -> request(node, "POST", path, body));
     }
 
     private static long countUnreachableMessages(ClusterHarness harness) throws IOException {
@@ -116,7 +116,7 @@ class SwitchoverIT {
      * row may be lost.
      */
     @Test
-    void handsOverWithoutLosingARow() throws Exception {
+    void switchesAndFailsOverWithoutLosingARow() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("switchover", 3, ClusterHarness.LONG_TTL)
                 .withDynamic("slots", Map.of("barman", Map.of("type", "physical")))
                 .withDynamic("ignore_slots", List.of(Map.of("name", "left")))
@@ -131,7 +131,7 @@ class SwitchoverIT {
             harness.awaitValue(first, "SELECT pg_create_logical_replication_slot('left', 'pgoutput')");
 
             long requested = System.nanoTime();
-            assertThat(handOver(harness, second, "/switchover", switchoverBody(first, second)))
+            assertThat(requestHandover(harness, second, "/switchover", switchoverBody(first, second)))
                     .isEqualTo("200 Successfully switched over to \"%s\"".formatted(second.name()));
             measure(harness, "with candidate", first, second, requested);
             harness.awaitAllStreaming();
@@ -139,15 +139,16 @@ class SwitchoverIT {
             slotsAreAsConfigured(harness, first, second);
 
             requested = System.nanoTime();
-            String anybody = handOver(harness, second, "/switchover", "{\"leader\": \"" + second.name() + "\"}");
+            String withoutCandidate =
+                    requestHandover(harness, second, "/switchover", "{\"leader\": \"" + second.name() + "\"}");
             DemoNode third = harness.awaitLeaderOtherThan(second);
-            assertThat(anybody).isEqualTo("200 Successfully switched over to \"%s\"".formatted(third.name()));
+            assertThat(withoutCandidate).isEqualTo("200 Successfully switched over to \"%s\"".formatted(third.name()));
             measure(harness, "without candidate", second, third, requested);
             harness.awaitAllStreaming();
 
             DemoNode fourth = harness.nodesExcept(third).get(0);
             requested = System.nanoTime();
-            assertThat(handOver(harness, third, "/failover", "{\"candidate\": \"" + fourth.name() + "\"}"))
+            assertThat(requestHandover(harness, third, "/failover", "{\"candidate\": \"" + fourth.name() + "\"}"))
                     .isEqualTo("200 Successfully failed over to \"%s\"".formatted(fourth.name()));
             measure(harness, "failover with a healthy leader", third, fourth, requested);
             harness.awaitAllStreaming();
@@ -160,7 +161,7 @@ class SwitchoverIT {
 
             assertThat(missingRows(harness, fifth)).isEmpty();
             harness.awaitInLog(fourth, "Manual scheduled switchover at");
-            handsOverInPause(harness, fifth);
+            switchesOverInPause(harness, fifth);
         }
     }
 
@@ -174,18 +175,18 @@ class SwitchoverIT {
         String position = harness.awaitValue(
                 leader, "SELECT end_lsn FROM pg_replication_slot_advance('barman', pg_current_wal_flush_lsn())");
         for (DemoNode replica : harness.nodesExcept(leader)) {
-            harness.await("barman's slot to move on " + replica.name(), () -> harness.query(
+            harness.await("the slot barman to advance on " + replica.name(), () -> harness.query(
                             replica,
                             "SELECT restart_lsn >= '%s' FROM pg_replication_slots WHERE slot_name = 'barman'"
                                     .formatted(position))
                     .equals(Optional.of("t")));
         }
-        String isLeft = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'left'";
-        assertThat(harness.awaitValue(former, isLeft)).isEqualTo("1");
+        String countSlot = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'left'";
+        assertThat(harness.awaitValue(former, countSlot)).isEqualTo("1");
 
         OperationsIT.configure(leader, "{\"ignore_slots\": null}");
 
-        harness.await("the former leader to drop its logical slot", () -> harness.query(former, isLeft)
+        harness.await("the former leader to drop its logical slot", () -> harness.query(former, countSlot)
                 .equals(Optional.of("0")));
     }
 
@@ -194,7 +195,7 @@ class SwitchoverIT {
         String later = "{\"leader\": \"%s\", \"candidate\": \"%s\", \"scheduled_at\": \"%s\"}";
         String far = later.formatted(from.name(), to.name(), "2037-01-01T00:00:00+00:00");
         assertThat(request(from, "POST", "/switchover", far)).isEqualTo("202 Switchover scheduled");
-        harness.await("the plan in the store", () -> harness.client()
+        harness.await("the scheduled switchover in the DCS", () -> harness.client()
                 .document(to, "/cluster")
                 .map(cluster -> cluster.containsKey("scheduled_switchover"))
                 .orElse(false));
@@ -248,21 +249,22 @@ class SwitchoverIT {
         long receiver = Long.parseLong(harness.awaitValue(candidate, "SELECT pid FROM pg_stat_wal_receiver"));
 
         ClusterHarness.signal("STOP", receiver);
-        String answer;
-        long asked = System.nanoTime();
+        String result;
+        long requested = System.nanoTime();
         try {
-            answer =
+            result =
                     retryIfNoCandidate(() -> request(leader, "POST", "/switchover", switchoverBody(leader, candidate)));
             harness.awaitWritesOn(leader, System.nanoTime());
         } finally {
             ClusterHarness.signal("CONT", receiver);
         }
 
-        assertThat(answer).startsWith("503 Switchover failed: rolling back the handover");
+        assertThat(result).startsWith("503 Switchover failed: rolling back the handover");
         assertThat(harness.leader()).isEqualTo(leader);
         harness.awaitInLog(leader, "rolling back the handover");
         System.out.printf(
-                "MEASURED switchover: taken back: no writes for %.2f s%n", longestGap(harness, leader, asked) / 1e9);
+                "MEASURED switchover: taken back: no writes for %.2f s%n",
+                longestGap(harness, leader, requested) / 1e9);
         harness.awaitAllStreaming();
         assertThat(harness.writer(candidate).acks()).isEmpty();
         assertThat(missingRows(harness, leader)).isEmpty();
@@ -336,22 +338,22 @@ class SwitchoverIT {
      * standby is tagged nofailover. The leader's agent must not delete the leader key, so that its node can resume as
      * leader after a restart.
      *
-     * @param barred the standby that is tagged nofailover; its agent is not frozen, because the embedded ZooKeeper
+     * @param nofailover the standby that is tagged nofailover; its agent is not frozen, because the embedded ZooKeeper
      *     quorum needs it
      */
     private static void shutdownKeepsTheLeaderKeyIfNoStandbyHasAllWal(
-            ClusterHarness harness, DemoNode leader, DemoNode barred) throws Exception {
-        DemoNode silent = harness.nodesExcept(leader).stream()
-                .filter(node -> !node.equals(barred))
+            ClusterHarness harness, DemoNode leader, DemoNode nofailover) throws Exception {
+        DemoNode frozen = harness.nodesExcept(leader).stream()
+                .filter(node -> !node.equals(nofailover))
                 .findFirst()
                 .orElseThrow();
         harness.await("acknowledgements", () -> harness.writer(leader).acks().size() >= 100);
 
-        harness.freezeAgent(silent);
+        harness.freezeAgent(frozen);
         try {
             assertThat(harness.terminate(leader)).isZero();
         } finally {
-            harness.thawAgent(silent);
+            harness.thawAgent(frozen);
         }
         assertThat(harness.logOf(leader)).contains("Leader key is not deleted");
         harness.start(leader);
@@ -365,11 +367,11 @@ class SwitchoverIT {
      * In maintenance mode a switchover must name its candidate. The old leader rejoins as a standby, and no other node
      * is promoted.
      */
-    private void handsOverInPause(ClusterHarness harness, DemoNode old) throws Exception {
+    private void switchesOverInPause(ClusterHarness harness, DemoNode old) throws Exception {
         DemoNode next = harness.nodesExcept(old).get(0);
         assertThat(request(old, "PATCH", "/config", "{\"pause\": true}")).startsWith("200 ");
         for (DemoNode node : harness.nodes()) {
-            harness.await(node.name() + " in pause", () -> harness.client()
+            harness.await(node.name() + " to report maintenance mode", () -> harness.client()
                     .document(node, "/patroni")
                     .map(status -> status.containsKey("pause"))
                     .orElse(false));
@@ -378,7 +380,7 @@ class SwitchoverIT {
         assertThat(request(old, "POST", "/switchover", "{\"leader\": \"" + old.name() + "\"}"))
                 .isEqualTo("400 Switchover is possible only to a specific candidate in a paused state");
         long requested = System.nanoTime();
-        assertThat(handOver(harness, old, "/switchover", switchoverBody(old, next)))
+        assertThat(requestHandover(harness, old, "/switchover", switchoverBody(old, next)))
                 .isEqualTo("200 Successfully switched over to \"%s\"".formatted(next.name()));
 
         harness.awaitLeaderOtherThan(old);

@@ -33,12 +33,11 @@ public final class SyncSteps {
 
     /**
      * Waits until exactly {@code count} nodes return 200 for a health check such as {@code /sync} or {@code /quorum},
-     * and returns them. A node is not counted while its status contains {@code regent_abstains}, which means that its
-     * WAL position may be behind commits that it has confirmed, so that it cannot vote in a leader election.
+     * and returns them. A node is not counted while its status contains {@code regent_abstains}. Such a node cannot vote in a leader election, because its WAL position may be behind commits that it has confirmed.
      */
     public static List<DemoNode> awaitVoters(ClusterHarness harness, String path, int count) throws Exception {
         List<DemoNode> voters = new ArrayList<>();
-        harness.await(count + " standbys that answer " + path, () -> {
+        harness.await(count + " standbys that return 200 for " + path, () -> {
             voters.clear();
             for (DemoNode node : harness.nodes()) {
                 if (returnsStatus(harness, node, path, 200)

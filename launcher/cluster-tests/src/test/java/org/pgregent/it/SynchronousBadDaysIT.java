@@ -31,7 +31,7 @@ class SynchronousBadDaysIT {
     private static final LocalCluster.Timers TIMERS = new LocalCluster.Timers(300, 10, 10);
 
     @TempDir
-    Path folder;
+    Path directory;
 
     /**
      * Freezes the synchronous standby and checks that the primary replaces it with the other standby, so that commits
@@ -41,8 +41,8 @@ class SynchronousBadDaysIT {
     @ParameterizedTest
     @ValueSource(strings = {"on", "strict", "quorum"})
     void theSynchronousStandbyFreezes(String mode) throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
-                ClusterHarness harness = create("silent-" + mode, 3, mode, store)) {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = create("silent-" + mode, 3, mode, dcs)) {
             DemoNode spare = harness.nodes().get(2);
             // Tag the third node nofailover, which keeps it out of synchronous_standby_names at first. Commits then
             // depend on a single standby even in quorum mode.
@@ -55,7 +55,7 @@ class SynchronousBadDaysIT {
             DemoNode silent = harness.nodesExcept(primary).get(0);
             String path = mode.equals("quorum") ? "/quorum" : "/sync";
             harness.await(
-                    "one voter",
+                    "exactly one synchronous standby",
                     () -> returnsStatus(harness, silent, path, 200) && !returnsStatus(harness, spare, path, 200));
             harness.execute(primary, "ALTER SYSTEM SET wal_sender_timeout = 0");
             harness.awaitValue(primary, "SELECT pg_reload_conf()");
@@ -70,7 +70,8 @@ class SynchronousBadDaysIT {
                 awaitWrites(harness);
                 report("silent standby, " + mode, harness, primary, frozen);
                 assertThat(harness.awaitValue(primary, SHOW_STANDBY_NAMES)).contains(spare.name());
-                harness.await("the spare standby votes", () -> returnsStatus(harness, spare, path, 200));
+                harness.await(
+                        "the spare standby to become synchronous", () -> returnsStatus(harness, spare, path, 200));
             } finally {
                 harness.thawPostgres(silent);
                 harness.thawAgent(silent);
@@ -81,9 +82,9 @@ class SynchronousBadDaysIT {
 
     @Test
     void thePrimarysPostgresIsKilledInStrictMode() throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness =
-                        create("strict-restart", 2, "strict", store).started()) {
+                        create("strict-restart", 2, "strict", dcs).started()) {
             harness.startWriters();
             DemoNode primary = awaitWrites(harness);
             DemoNode standby = awaitVoters(harness, "/sync", 1).get(0);
@@ -92,7 +93,7 @@ class SynchronousBadDaysIT {
                 harness.killPostgres(primary);
                 long killed = System.nanoTime();
                 long admitted = harness.await(
-                        "clients are admitted",
+                        "the primary to admit clients",
                         () -> harness.writer(primary).acks().stream().anyMatch(ack -> ack.sent() - killed > 0)
                                 && returnsStatus(harness, primary, "/primary", 200));
                 report("strict mode after a kill", harness, primary, killed);
@@ -104,8 +105,8 @@ class SynchronousBadDaysIT {
         }
     }
 
-    private static ClusterHarness create(String name, int size, String mode, ExternalDcs store) throws Exception {
-        return inMode(ClusterHarness.create(name, size, TIMERS), mode).withDcs(store.section(), store.settings());
+    private static ClusterHarness create(String name, int size, String mode, ExternalDcs dcs) throws Exception {
+        return inMode(ClusterHarness.create(name, size, TIMERS), mode).withDcs(dcs.section(), dcs.settings());
     }
 
     /** Prints the longest time between two acknowledged commits since the fault. */

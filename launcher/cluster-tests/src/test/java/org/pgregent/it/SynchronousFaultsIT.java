@@ -41,7 +41,7 @@ class SynchronousFaultsIT {
     }
 
     @TempDir
-    Path folder;
+    Path directory;
 
     /**
      * Injects the faults in a random order, which is printed. As a control, the same faults must lose rows with
@@ -50,10 +50,10 @@ class SynchronousFaultsIT {
     @ParameterizedTest
     @ValueSource(strings = {"on", "strict", "quorum", "off"})
     void noAcknowledgedRowIsLost(String mode) throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness = inMode(
                                 ClusterHarness.create("faults-" + mode, 3, ClusterHarness.SHORT_TTL), mode)
-                        .withDcs(store.section(), store.settings())
+                        .withDcs(dcs.section(), dcs.settings())
                         .started()) {
             harness.startWriters();
             List<Fault> faults = new ArrayList<>(List.of(Fault.values()));
@@ -68,7 +68,7 @@ class SynchronousFaultsIT {
                                         ? awaitVoters(harness, "/quorum", 2)
                                         : awaitVoters(harness, "/sync", 1))
                                 .get(0);
-                inject(fault, harness, store, primary, ahead, !mode.equals("off"));
+                inject(fault, harness, dcs, primary, ahead, !mode.equals("off"));
                 harness.awaitAllStreaming();
                 int all =
                         SwitchoverIT.missingRows(harness, awaitWrites(harness)).size();
@@ -80,12 +80,7 @@ class SynchronousFaultsIT {
     }
 
     private static void inject(
-            Fault fault,
-            ClusterHarness harness,
-            ExternalDcs store,
-            DemoNode primary,
-            DemoNode ahead,
-            boolean synchronous)
+            Fault fault, ClusterHarness harness, ExternalDcs dcs, DemoNode primary, DemoNode ahead, boolean synchronous)
             throws Exception {
         DemoNode behind = harness.nodesExcept(primary).stream()
                 .filter(node -> !node.equals(ahead))
@@ -109,9 +104,9 @@ class SynchronousFaultsIT {
                 harness.thawAgent(primary);
             }
             case STORE_AWAY -> {
-                store.freeze();
-                harness.await("the primary steps down", () -> harness.isStandby(primary));
-                store.thaw();
+                dcs.freeze();
+                harness.await("the primary to be demoted", () -> harness.isStandby(primary));
+                dcs.thaw();
             }
             case TWO_FAILURES -> {
                 holdBackWal(harness, primary, behind);
@@ -120,7 +115,7 @@ class SynchronousFaultsIT {
                 harness.killAgentAndPostgres(primary);
                 harness.killAgentAndPostgres(ahead);
                 harness.await(
-                        behind.name() + " decides",
+                        behind.name() + " to be promoted or to refuse promotion",
                         () -> harness.logOf(behind).indexOf(REFUSAL, before) > 0 || !harness.isStandby(behind));
                 assertThat(harness.isStandby(behind)).isEqualTo(synchronous);
                 harness.start(ahead);
@@ -132,7 +127,7 @@ class SynchronousFaultsIT {
                 String started = harness.awaitValue(ahead, OperationsIT.START_TIME_QUERY);
                 assertThat(SwitchoverIT.request(ahead, "POST", "/reinitialize", "{\"force\": true}"))
                         .startsWith("200");
-                harness.await("the copy", () -> !harness.awaitValue(ahead, OperationsIT.START_TIME_QUERY)
+                harness.await("the reinit", () -> !harness.awaitValue(ahead, OperationsIT.START_TIME_QUERY)
                         .equals(started));
             }
         }
@@ -141,13 +136,13 @@ class SynchronousFaultsIT {
     /**
      * Two nodes in strict synchronous mode die in turn. The second node is promoted to timeline 2 and dies before the
      * first node has seen that timeline. When the first node is then promoted, it must choose timeline 3. If it also
-     * chose 2, the second node would take the two histories for the same one and confirm commits that it does not have.
+     * chose 2, the second node would mistake the new timeline for its own and confirm commits that it does not have.
      */
     @Test
     void twoNodesInStrictModeDieInTurn() throws Exception {
-        try (ExternalDcs store = new EtcdClusterIT().open(folder);
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness = inMode(ClusterHarness.create("in-turn", 2, ClusterHarness.SHORT_TTL), "strict")
-                        .withDcs(store.section(), store.settings())
+                        .withDcs(dcs.section(), dcs.settings())
                         .started()) {
             harness.startWriters();
             DemoNode one = awaitWrites(harness);
@@ -166,7 +161,7 @@ class SynchronousFaultsIT {
             harness.start(two);
             assertThat(assertNoRowIsLost(harness)).isEqualTo(one);
             assertThat(harness.getJson(one, "/patroni")).containsEntry("timeline", 3);
-            harness.await("clients are admitted", () -> returnsStatus(harness, one, "/primary", 200));
+            harness.await("the primary to admit clients", () -> returnsStatus(harness, one, "/primary", 200));
 
             awaitVoters(harness, "/sync", 1);
             harness.killAgentAndPostgres(one);

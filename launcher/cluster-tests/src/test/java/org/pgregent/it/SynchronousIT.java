@@ -68,7 +68,7 @@ class SynchronousIT {
                     "05-quorum",
                     Stream.concat(Stream.of(leader), harness.nodesExcept(leader).stream())
                             .toList());
-            assertThat(SwitchoverIT.handOver(
+            assertThat(SwitchoverIT.requestHandover(
                             harness, leader, "/switchover", SwitchoverIT.switchoverBody(leader, first)))
                     .startsWith("200");
             assertThat(assertNoRowIsLost(harness)).isEqualTo(first);
@@ -78,15 +78,15 @@ class SynchronousIT {
             patch(
                     harness,
                     "{\"synchronous_mode\": false, \"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
-            harness.await("the user's own names", () -> harness.awaitValue(first, SHOW_STANDBY_NAMES)
+            harness.await("the user's synchronous_standby_names", () -> harness.awaitValue(first, SHOW_STANDBY_NAMES)
                     .equals("*"));
             assertThat(key(harness, "sync")).isEmpty();
         }
     }
 
     private static Optional<String> key(ClusterHarness harness, String name) throws IOException {
-        try (Dcs store = harness.connectToDcs()) {
-            return store.readAll("/service/demo", ClusterHarness.WAIT_TIMEOUT)
+        try (Dcs dcs = harness.connectToDcs()) {
+            return dcs.readAll("/service/demo", ClusterHarness.WAIT_TIMEOUT)
                     .get("/service/demo/" + name)
                     .map(DcsSnapshot.Entry::text);
         } catch (DcsException e) {
@@ -98,7 +98,7 @@ class SynchronousIT {
     private static void assertFailsafeModeMatchesPatroni(ClusterHarness harness, DemoNode leader) throws Exception {
         patch(harness, "{\"failsafe_mode\": true, \"slots\": {\"perm\": {\"type\": \"physical\"}}}");
         harness.await(
-                "the key and the slot",
+                "the /failsafe key and the permanent slot",
                 () -> key(harness, "failsafe").isPresent()
                         && key(harness, "status").orElseThrow().contains("perm"));
         String slots = key(harness, "status").orElseThrow().replaceAll(".*\"slots\":\\{|}.*|:\\d+|\"", "");
@@ -198,7 +198,7 @@ class SynchronousIT {
     private static void aForeignReplicationConnectionIsTerminated(
             ClusterHarness harness, DemoNode leader, DemoNode voter) throws Exception {
         Path wal = Files.createDirectory(harness.cluster().directory().resolve("foreign-wal"));
-        String asTheVoter = harness.awaitValue(voter, "SHOW primary_conninfo");
+        String voterConninfo = harness.awaitValue(voter, "SHOW primary_conninfo");
         Process foreign = new ProcessBuilder(
                         TestedPostgres.binDir().resolve("pg_receivewal").toString(),
                         "--synchronous",
@@ -206,13 +206,13 @@ class SynchronousIT {
                         "-D",
                         wal.toString(),
                         "-d",
-                        asTheVoter)
+                        voterConninfo)
                 .inheritIO()
                 .start();
         try {
             harness.awaitInLog(leader, "a foreign replication connection has the name of member " + voter.name());
             harness.await(
-                    "its end, and the voter's",
+                    "pg_receivewal to exit and the standby to become asynchronous",
                     () -> !foreign.isAlive() && returnsStatus(harness, voter, "/async", 200));
         } finally {
             foreign.destroyForcibly();

@@ -26,7 +26,7 @@ class UpgradeIT {
     private static final String OLD_VERSION_COMMIT = "593c5d7";
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void upgradesAndDowngradesOneAgentAtATime() throws Exception {
@@ -122,8 +122,8 @@ class UpgradeIT {
     /** Builds the former version from this repository's history and returns its jar. */
     private Path build() throws IOException, InterruptedException {
         File here = Path.of("").toAbsolutePath().toFile();
-        Path sources = Files.createDirectory(folder.resolve("sources"));
-        String archive = folder.resolve("sources.tar").toString();
+        Path sources = Files.createDirectory(directory.resolve("sources"));
+        String archive = directory.resolve("sources.tar").toString();
         run(
                 here,
                 "bash",
@@ -133,18 +133,18 @@ class UpgradeIT {
         run(sources.toFile(), "mvn", "-B", "-ntp", "-q", "-DskipTests", "-pl", "launcher/bundle", "-am", "package");
         return Files.copy(
                 sources.resolve("launcher/target/pgregent.jar"),
-                folder.resolve("pgregent-" + OLD_VERSION_COMMIT + ".jar"));
+                directory.resolve("pgregent-" + OLD_VERSION_COMMIT + ".jar"));
     }
 
     private void run(File where, String... command) throws IOException, InterruptedException {
-        Path output = folder.resolve("output.txt");
+        Path output = directory.resolve("output.txt");
         Process process = new ProcessBuilder(command)
                 .directory(where)
                 .redirectErrorStream(true)
                 .redirectOutput(output.toFile())
                 .start();
-        boolean ended = process.waitFor(15, TimeUnit.MINUTES);
-        assertThat(ended && process.exitValue() == 0)
+        boolean exited = process.waitFor(15, TimeUnit.MINUTES);
+        assertThat(exited && process.exitValue() == 0)
                 .as(String.join(" ", command) + "\n" + Files.readString(output) + "\nA clone without history lacks "
                         + OLD_VERSION_COMMIT + ": git fetch --unshallow")
                 .isTrue();

@@ -20,18 +20,18 @@ import org.pgregent.launcher.demo.DemoNode;
 class WatchdogIT {
 
     @TempDir
-    Path folder;
+    Path directory;
 
     @Test
     void onlyANodeWithARunningWatchdogLeads() throws Exception {
         // The agents may run as another user, who needs access to the pipes in this directory.
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-        try (WatchdogPipe a = new WatchdogPipe(folder.resolve("a"));
-                WatchdogPipe b = new WatchdogPipe(folder.resolve("b"));
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        try (WatchdogPipe a = new WatchdogPipe(directory.resolve("a"));
+                WatchdogPipe b = new WatchdogPipe(directory.resolve("b"));
                 ClusterHarness harness = ClusterHarness.create("watchdog", 3, ClusterHarness.SHORT_TTL)
                         .withUnauthenticatedDcs()) {
             for (DemoNode node : harness.nodes()) {
-                require(harness, node, folder.resolve("missing"));
+                require(harness, node, directory.resolve("missing"));
             }
             DemoNode first = harness.nodes().get(0);
             DemoNode second = harness.nodes().get(1);
@@ -44,32 +44,37 @@ class WatchdogIT {
             harness.startWriters();
 
             pause(harness, true);
-            harness.await("stopped in pause", () -> a.written().endsWith("V"));
+            harness.await("the watchdog to be disabled in maintenance mode", () -> a.written()
+                    .endsWith("V"));
             pause(harness, false);
-            harness.await("running after the pause", () -> a.written().endsWith("1"));
+            harness.await("watchdog keepalives after maintenance mode", () -> a.written()
+                    .endsWith("1"));
 
             int before = a.written().length();
             harness.killGuard(first);
-            harness.await("a new guard has the device", () -> a.written().indexOf('[', before) >= 0);
+            harness.await(
+                    "a new guard to open the watchdog device", () -> a.written().indexOf('[', before) >= 0);
             harness.awaitWritesOn(first, System.nanoTime());
 
             require(harness, second, b.path());
             harness.signalAgent(second, "HUP");
             harness.awaitInLog(second, "now in effect: watchdog.device");
-            long told = System.nanoTime();
-            require(harness, first, folder.resolve("missing"));
+            long reloaded = System.nanoTime();
+            require(harness, first, directory.resolve("missing"));
             harness.signalAgent(first, "HUP");
             harness.awaitInLog(first, "Demoting self because watchdog could not be activated");
-            harness.awaitWritesOn(second, told);
-            harness.assertNoSplitBrain(first, second, told);
+            harness.awaitWritesOn(second, reloaded);
+            harness.assertNoSplitBrain(first, second, reloaded);
             harness.awaitAllStreaming();
             assertThat(a.written()).endsWith("V");
             assertThat(b.written()).startsWith("[");
 
             harness.killAgent(second);
-            harness.await("the guard has ended PostgreSQL", () -> harness.isInRecovery(second)
+            harness.await("the guard to kill PostgreSQL", () -> harness.isInRecovery(second)
                     .isEmpty());
-            assertThat(b.written()).as("the machine is left to be reset").doesNotEndWith("V");
+            assertThat(b.written())
+                    .as("the watchdog stays armed, so that it resets the machine")
+                    .doesNotEndWith("V");
         }
     }
 

@@ -78,8 +78,7 @@ class WitnessIT {
                     .findFirst()
                     .orElseThrow();
             // Wait explicitly for the witness to join, because the two other nodes form a majority without it.
-            harness.await(
-                    "the witness belongs to the quorum", () -> countLogLines(harness, witness, JOINED_QUORUM) > 0);
+            harness.await("the witness to join the quorum", () -> countLogLines(harness, witness, JOINED_QUORUM) > 0);
             harness.awaitInLog(
                     witness, "witness n3 of demo: running an embedded DCS server in ", ", without PostgreSQL");
             assertThat(witness.dataDir()).doesNotExist();
@@ -94,7 +93,8 @@ class WitnessIT {
             harness.awaitWritesOn(first, System.nanoTime() + ClusterHarness.LEASE_EXPIRY_NANOS);
             assertThat(harness.leader()).isEqualTo(first);
             harness.start(witness);
-            harness.await("the witness is back", () -> countLogLines(harness, witness, JOINED_QUORUM) > settled);
+            harness.await(
+                    "the witness to rejoin the quorum", () -> countLogLines(harness, witness, JOINED_QUORUM) > settled);
 
             // Kill the primary. The remaining PostgreSQL node and the witness are still a majority.
             long killed = System.nanoTime();
@@ -112,7 +112,7 @@ class WitnessIT {
             assertThat(harness.terminate(witness)).isZero();
             assertThat(harness.logOf(witness)).contains("Received SIGTERM").contains("The witness has stopped");
             harness.killAgentAndPostgres(first);
-            harness.await("the last node is no primary any more", () -> !harness.isInRecovery(second)
+            harness.await("the last node to stop being a primary", () -> !harness.isInRecovery(second)
                     .equals(Optional.of(false)));
             long returned = System.nanoTime();
             harness.start(witness);
@@ -145,7 +145,7 @@ class WitnessIT {
     /** Waits until there is a leader and the other member streams from it. */
     private static DemoNode awaitPair(ClusterHarness harness) throws Exception {
         DemoNode[] leader = new DemoNode[1];
-        harness.await("a leader and one that streams", () -> {
+        harness.await("a leader and a streaming standby", () -> {
             Optional<Map<String, AgentClient.Member>> members = harness.client().members();
             leader[0] = harness.client().leader().orElse(null);
             return leader[0] != null
@@ -159,15 +159,15 @@ class WitnessIT {
 
     /** Starts the witness as an init system would (as root, if possible) and stops it with SIGTERM. */
     @Test
-    void dropsRootAndShutsDownCleanly(@TempDir Path folder) throws Exception {
+    void dropsRootAndShutsDownCleanly(@TempDir Path directory) throws Exception {
         List<Integer> ports = FreePorts.take(3);
         String user = AsUser.isRunningAsRoot() ? "postgres" : System.getProperty("user.name");
         // Place data_dir two levels below a root-owned directory. The agent, started as root, must create both levels
         // and make its unprivileged user the owner of data_dir.
-        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
-        Path data = folder.resolve("deep").resolve("quorum");
-        Path file = folder.resolve("witness.yml");
-        Path log = folder.resolve("witness.log");
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Path data = directory.resolve("deep").resolve("quorum");
+        Path file = directory.resolve("witness.yml");
+        Path log = directory.resolve("witness.log");
         Files.writeString(file, """
                 scope: main
                 name: w1
@@ -191,7 +191,7 @@ class WitnessIT {
             }
             ProcessHandle server = process.toHandle().descendants().findFirst().orElse(process.toHandle());
             assertThat(server.info().user()).contains(user);
-            for (Path made : List.of(data, folder.resolve("deep").resolve(".quorum.regent"))) {
+            for (Path made : List.of(data, directory.resolve("deep").resolve(".quorum.regent"))) {
                 assertThat(Files.getOwner(made).getName()).isEqualTo(user);
                 assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(made)))
                         .isEqualTo("rwx------");

@@ -172,7 +172,7 @@ class WorkloadBadDaysIT extends SharedCluster {
     void aScriptTerminatesAllSessionsAgainAndAgain() throws Exception {
         long end = System.nanoTime() + ClusterHarness.LEASE_EXPIRY_NANOS;
 
-        harness.await("the script to end", () -> {
+        harness.await("the script to finish", () -> {
             harness.query(primary, """
                     SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
                      WHERE pid <> pg_backend_pid() AND usename IS NOT NULL""");

@@ -11,7 +11,7 @@ import org.pgregent.dcs.zookeeper.ZooKeeperServer;
 class ZooKeeperClusterIT extends DcsClusterContract {
 
     @Override
-    ExternalDcs open(Path folder) throws Exception {
+    ExternalDcs open(Path directory) throws Exception {
         ZooKeeperServer zookeeper = ZooKeeperServer.of(3).started();
         return new ExternalDcs() {
             @Override

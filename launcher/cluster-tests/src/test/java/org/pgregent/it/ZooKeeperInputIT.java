@@ -35,7 +35,7 @@ import org.pgregent.launcher.demo.DemoNode;
 class ZooKeeperInputIT {
 
     @TempDir
-    Path folder;
+    Path directory;
 
     private final ClusterHarness harness;
     private ZooKeeperServer servers;
@@ -134,7 +134,7 @@ class ZooKeeperInputIT {
         closed.put("set_acls", Map.of("digest:" + digest, List.of("ALL")));
         closed.put("auth_data", Map.of("digest", "agent:right"));
         try (Dcs owner = new ZooKeeperProvider()
-                .connect(new DcsConfig("zookeeper", closed, "owner", folder, Duration.ofSeconds(10)))) {
+                .connect(new DcsConfig("zookeeper", closed, "owner", directory, Duration.ofSeconds(10)))) {
             assertThat(owner.put(
                                     "/service/demo/config",
                                     "{}".getBytes(StandardCharsets.UTF_8),

@@ -47,9 +47,9 @@ class PackageIT {
 
     @Test
     void declaresItsNameAndDependencies() throws Exception {
-        Result said = run("dpkg-deb", "-I", deb.toString());
-        assertThat(said.code()).isZero();
-        assertThat(said.text())
+        Result result = run("dpkg-deb", "-I", deb.toString());
+        assertThat(result.code()).isZero();
+        assertThat(result.text())
                 .contains("Package: pgregent", "Architecture: all", "default-jre-headless", "postinst", "prerm");
     }
 
@@ -78,7 +78,7 @@ class PackageIT {
     /** Installs the package into a temporary directory with {@code dpkg --root}. */
     @Test
     void installCreatesCdsArchivesAndPurgeRemovesThem(@TempDir Path machine) throws Exception {
-        assumeTrue("root".equals(System.getProperty("user.name")), "only root installs packages");
+        assumeTrue("root".equals(System.getProperty("user.name")), "installing a package requires root");
         Path records = Files.createDirectories(machine.resolve("var/lib/dpkg"));
         Files.createDirectories(records.resolve("info"));
         Files.createDirectories(records.resolve("updates"));
@@ -111,12 +111,12 @@ class PackageIT {
 
     /** As PID 1 of a container, the program must reap orphaned processes and forward signals. */
     @Test
-    void asPid1ItReapsOrphansAndForwardsSignals(@TempDir Path folder) throws Exception {
+    void asPid1ItReapsOrphansAndForwardsSignals(@TempDir Path directory) throws Exception {
         String[] container = {"unshare", "--pid", "--fork", "--mount-proc"};
-        Result tried = run(with(List.of(container), "true"));
-        assumeFalse(tried.text().contains("not permitted"), "this machine lets this user make no space of processes");
-        assertThat(tried).isEqualTo(new Result(0, ""));
-        Path java = Files.createDirectories(folder.resolve("bin")).resolve("java");
+        Result probe = run(with(List.of(container), "true"));
+        assumeFalse(probe.text().contains("not permitted"), "this user may not create a PID namespace");
+        assertThat(probe).isEqualTo(new Result(0, ""));
+        Path java = Files.createDirectories(directory.resolve("bin")).resolve("java");
         Files.writeString(java, """
                 #!/bin/bash
                 case "$*" in
@@ -133,9 +133,9 @@ class PackageIT {
                 exec sleep 120
                 """);
         Files.setPosixFilePermissions(java, PosixFilePermissions.fromString("rwx------"));
-        Result said = run(
-                with(List.of(container), "env", "JAVA_HOME=" + folder, root.resolve("usr/bin/regent") + "", "--help"));
-        assertThat(said).isEqualTo(new Result(128 + 15, "zombies: 0\n"));
+        Result result = run(with(
+                List.of(container), "env", "JAVA_HOME=" + directory, root.resolve("usr/bin/regent") + "", "--help"));
+        assertThat(result).isEqualTo(new Result(128 + 15, "zombies: 0\n"));
     }
 
     @Test
@@ -143,8 +143,8 @@ class PackageIT {
         String regent = root.resolve("usr/bin/regent").toString();
         assertThat(run(regent, "--version").text()).startsWith("regent ");
         Path file = Files.writeString(root.resolve("node.yml"), "name: n1\n");
-        Result said = run(regent, "--validate-config", file.toString());
-        assertThat(said.code()).isEqualTo(1);
-        assertThat(said.text()).contains("scope is not defined");
+        Result result = run(regent, "--validate-config", file.toString());
+        assertThat(result.code()).isEqualTo(1);
+        assertThat(result.text()).contains("scope is not defined");
     }
 }

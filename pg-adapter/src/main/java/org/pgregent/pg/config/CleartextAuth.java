@@ -34,7 +34,7 @@ final class CleartextAuth {
     private CleartextAuth() {}
 
     /** Describes the first rule that needs a cleartext password or cannot be analyzed; empty if there is none. */
-    static Optional<String> neededBy(String rules, String place) {
+    static Optional<String> neededBy(String rules, String source) {
         List<String> lines = rules.lines().toList();
         StringBuilder rule = new StringBuilder();
         int first = 0;
@@ -45,9 +45,9 @@ final class CleartextAuth {
             if (continued && i + 1 < lines.size()) {
                 continue;
             }
-            Optional<String> trouble = cleartextReason(fields(rule));
-            if (trouble.isPresent()) {
-                return Optional.of("line " + (first + 1) + " of " + place + " has " + trouble.get());
+            Optional<String> reason = cleartextReason(fields(rule));
+            if (reason.isPresent()) {
+                return Optional.of("line " + (first + 1) + " of " + source + " has " + reason.get());
             }
             rule.setLength(0);
             first = i + 1;

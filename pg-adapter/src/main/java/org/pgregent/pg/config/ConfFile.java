@@ -69,7 +69,7 @@ final class ConfFile {
         });
     }
 
-    /** Whether the user or initdb, not the agent, wrote the file. Throws if unreadable, lest it be overwritten. */
+    /** Whether the user or initdb wrote the file. Throws if it is unreadable, so that it is not overwritten. */
     static boolean isForeign(Path file) throws IOException {
         return Files.exists(file) && !read(file).isEmpty() && !read(file).startsWith(HEADER);
     }

@@ -61,24 +61,22 @@ public final class ConfigCheck {
         if (result.isSuccess()) {
             return List.of();
         }
-        List<ParameterError> complaints = read(result.lines());
-        return complaints.isEmpty()
-                ? List.of(new ParameterError("", result.outputTail(), Optional.empty()))
-                : complaints;
+        List<ParameterError> errors = read(result.lines());
+        return errors.isEmpty() ? List.of(new ParameterError("", result.outputTail(), Optional.empty())) : errors;
     }
 
     static List<ParameterError> read(List<String> lines) {
-        List<ParameterError> complaints = new ArrayList<>();
+        List<ParameterError> errors = new ArrayList<>();
         for (int i = 0; i < lines.size(); i++) {
             Matcher m = PARAMETER_ERROR.matcher(lines.get(i));
             if (m.find()) {
                 Matcher further = HINT_OR_DETAIL.matcher(i + 1 < lines.size() ? lines.get(i + 1) : "");
                 String message = FILE_LOCATION.matcher(m.group(1)).replaceAll("");
                 String reason = further.find() ? message + ": " + further.group(1) : message;
-                complaints.add(new ParameterError(m.group(2).toLowerCase(Locale.ROOT), reason, nearest(m.group(1))));
+                errors.add(new ParameterError(m.group(2).toLowerCase(Locale.ROOT), reason, nearest(m.group(1))));
             }
         }
-        return complaints;
+        return errors;
     }
 
     private static Optional<Limit> nearest(String message) {

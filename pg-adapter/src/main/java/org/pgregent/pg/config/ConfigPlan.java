@@ -128,15 +128,15 @@ public record ConfigPlan(
     private static List<String> rules(
             PostgresSettings settings,
             String key,
-            List<String> nodes,
-            List<String> clusters,
+            List<String> localRules,
+            List<String> clusterRules,
             RunAs role,
             Consumer<String> warn) {
         List<String> ofRole = lines(settings.dynamic().get(key + suffix(role)));
         if (!ofRole.isEmpty()) {
             return ofRole;
         }
-        List<String> ofAll = nodes.isEmpty() ? clusters : nodes;
+        List<String> ofAll = localRules.isEmpty() ? clusterRules : localRules;
         boolean onlyOthers = ROLES.stream()
                 .anyMatch(other -> !lines(settings.dynamic().get(key + other)).isEmpty());
         if (ofAll.isEmpty() && onlyOthers) {
@@ -148,9 +148,7 @@ public record ConfigPlan(
     }
 
     /**
-     * Returns why another node's pg_hba.conf may require a cleartext password; empty if it certainly does not. Its
-     * rules are known only if they come from the dynamic configuration alone. This node's local rules prove nothing: if
-     * an operator drops the method "password" on n2 before n1, n2 must still send n1 a cleartext password.
+     * Returns why another node's pg_hba.conf may require a cleartext password; empty if it certainly does not. Other nodes' rules are known only if they all come from the dynamic configuration. Local rules can differ between nodes: n1 may still use the method "password" after an operator has removed it on n2.
      */
     static Optional<String> clearTextElsewhere(PostgresSettings settings, PgConfig config) {
         // Role-specific rules may come from this node's local configuration, so they reveal nothing about other nodes.
@@ -254,39 +252,39 @@ public record ConfigPlan(
     }
 
     /** Returns a copy in which the parameters that PostgreSQL rejected are corrected or removed, where possible. */
-    ConfigPlan corrected(List<ParameterError> complaints) {
+    ConfigPlan corrected(List<ParameterError> errors) {
         SortedMap<String, String> kept = new TreeMap<>(parameters);
         SortedMap<String, String> controlled = new TreeMap<>(commandLine);
         Map<String, String> ofStandby = new LinkedHashMap<>(recovery);
         List<String> messages = new ArrayList<>(warnings);
-        for (ParameterError complaint : complaints) {
-            String name = complaint.name();
+        for (ParameterError error : errors) {
+            String name = error.name();
             Optional<String> fallback = Gucs.fallback(name);
             if (fallback.isPresent() && !fallback.get().equals(kept.get(name))) {
                 messages.add(Gucs.defaulting(name, String.valueOf(kept.get(name)), fallback.get()));
                 kept.put(name, fallback.get());
                 controlled.put(name, fallback.get());
             } else if (fallback.isEmpty() && !controlled.containsKey(name)) {
-                correct(ofStandby.containsKey(name) ? ofStandby : kept, complaint, messages);
+                correct(ofStandby.containsKey(name) ? ofStandby : kept, error, messages);
             }
         }
         return new ConfigPlan(kept, controlled, ofStandby, customConf, hba, ident, messages);
     }
 
-    private static void correct(Map<String, String> values, ParameterError complaint, List<String> messages) {
-        String name = complaint.name();
+    private static void correct(Map<String, String> values, ParameterError error, List<String> messages) {
+        String name = error.name();
         String value = values.get(name);
         if (value == null) {
             return;
         }
-        if (complaint.nearest().isPresent()) {
-            ConfigCheck.Limit limit = complaint.nearest().get();
+        if (error.nearest().isPresent()) {
+            ConfigCheck.Limit limit = error.nearest().get();
             messages.add("Value=" + SecretMasking.mask(name, value) + " of parameter=" + name
                     + (limit.isLeast() ? " is too low, increasing to " : " is too high, decreasing to ")
                     + limit.value());
             values.put(name, limit.value());
         } else {
-            messages.add(removing(name, value, complaint.reason()));
+            messages.add(removing(name, value, error.reason()));
             values.remove(name);
         }
     }

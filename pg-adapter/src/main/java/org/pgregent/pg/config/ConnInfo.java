@@ -140,10 +140,10 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
     /** Parses a connection string. A user may have written it, so malformed input ends parsing without an error. */
     static Map<String, String> parse(String text) {
         Map<String, String> keys = new LinkedHashMap<>();
-        Matcher word = PARAMETER.matcher(text);
-        while (word.find()) {
-            String value = word.group(2) == null ? word.group(3) : word.group(2);
-            keys.put(word.group(1).trim(), value.replaceAll("(?s)\\\\(.)", "$1"));
+        Matcher pair = PARAMETER.matcher(text);
+        while (pair.find()) {
+            String value = pair.group(2) == null ? pair.group(3) : pair.group(2);
+            keys.put(pair.group(1).trim(), value.replaceAll("(?s)\\\\(.)", "$1"));
         }
         return keys;
     }
@@ -205,12 +205,12 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
             // java.net.URI supports neither an empty host nor a socket directory (%2Frun), so parse them here.
             String authority = Optional.ofNullable(url.getRawAuthority()).orElse("");
             int at = authority.lastIndexOf('@');
-            Matcher place = HOST_AND_PORT.matcher(authority.substring(at + 1));
-            if (!place.matches()) {
+            Matcher address = HOST_AND_PORT.matcher(authority.substring(at + 1));
+            if (!address.matches()) {
                 throw new IllegalArgumentException("host and port");
             }
-            putPresent(parameters, "host", decoded(place.group(1)));
-            putPresent(parameters, "port", place.group(2));
+            putPresent(parameters, "host", decoded(address.group(1)));
+            putPresent(parameters, "port", address.group(2));
             String path = url.getPath();
             putPresent(parameters, "dbname", path == null || path.length() < 2 ? null : path.substring(1));
             if (at >= 0) {
@@ -218,9 +218,12 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
                 putPresent(parameters, "user", decoded(login[0]));
                 putPresent(parameters, "password", login.length < 2 ? null : decoded(login[1]));
             }
-            for (String word : Optional.ofNullable(url.getRawQuery()).orElse("").split("&")) {
-                int is = word.indexOf('=');
-                putPresent(parameters, decoded(word.substring(0, Math.max(0, is))), decoded(word.substring(is + 1)));
+            for (String pair : Optional.ofNullable(url.getRawQuery()).orElse("").split("&")) {
+                int separator = pair.indexOf('=');
+                putPresent(
+                        parameters,
+                        decoded(pair.substring(0, Math.max(0, separator))),
+                        decoded(pair.substring(separator + 1)));
             }
         } catch (IllegalArgumentException e) {
             // Omit the cause, because its message repeats the URL, which may contain a password.

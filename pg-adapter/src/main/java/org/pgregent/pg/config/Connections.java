@@ -75,7 +75,7 @@ public final class Connections {
         onlySocket = socket;
     }
 
-    public HostPort here() {
+    public HostPort localAddress() {
         return network().local();
     }
 
@@ -116,25 +116,26 @@ public final class Connections {
     }
 
     Connection local(String applicationName, Deadline login, Deadline deadline) throws SQLException {
-        Properties properties = properties(here(users().superuser()), applicationName, login);
+        Properties properties = properties(localCredentials(users().superuser()), applicationName, login);
         properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
         return openLocal(config.network().socket(), properties);
     }
 
     public Connection localReplication(Deadline deadline) throws SQLException {
         return openLocal(
-                config.network().replicationSocket(), replicationProperties(here(users().replication()), deadline));
+                config.network().replicationSocket(),
+                replicationProperties(localCredentials(users().replication()), deadline));
     }
 
     /**
      * Returns the user's credentials for the local server, set to refuse cleartext authentication unless pg_hba.conf
      * needs it. pg_hba.conf.backup is checked too, because the server may still be using those older rules.
      */
-    private Credentials here(Credentials user) {
+    private Credentials localCredentials(Credentials user) {
         PgConfig.Directories directories = config.directories();
-        Path taken = directories.dataDir().resolve("pg_hba.conf.backup");
+        Path backup = directories.dataDir().resolve("pg_hba.conf.backup");
         boolean needed = CleartextAuth.neededLocally(directories).isPresent()
-                || Files.exists(taken) && CleartextAuth.neededBy(taken).isPresent();
+                || Files.exists(backup) && CleartextAuth.neededBy(backup).isPresent();
         return needed ? user : CleartextAuth.refuseCleartext(user);
     }
 
@@ -153,7 +154,7 @@ public final class Connections {
             throw new SQLException(
                     "cannot determine the path of PostgreSQL's Unix socket: " + DataDirectory.reason(e), "08001", e);
         }
-        return open(here(), config.database(), properties);
+        return open(localAddress(), config.database(), properties);
     }
 
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {

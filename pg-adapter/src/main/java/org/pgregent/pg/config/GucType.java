@@ -27,7 +27,7 @@ public record GucType(String vartype, String unit) {
                         .map(number -> number.stripTrailingZeros().toPlainString())
                         .orElse(value);
             // Enum parameters that used to be booleans still accept the boolean spellings.
-            case "enum" -> Conversions.bool(value).map(GucType::word).orElse(value.toLowerCase(Locale.ROOT));
+            case "enum" -> Conversions.bool(value).map(GucType::onOrOff).orElse(value.toLowerCase(Locale.ROOT));
             default -> value;
         };
     }
@@ -62,19 +62,19 @@ public record GucType(String vartype, String unit) {
 
     /** Parses a boolean like PostgreSQL, which accepts any unambiguous prefix of on, off, true, false, yes or no. */
     private static Optional<String> bool(String value) {
-        String word = value.toLowerCase(Locale.ROOT);
-        if (word.isEmpty() || word.equals("o")) {
+        String lowerCase = value.toLowerCase(Locale.ROOT);
+        if (lowerCase.isEmpty() || lowerCase.equals("o")) {
             return Optional.empty();
         }
-        if (Stream.of("on", "true", "yes", "1").anyMatch(yes -> yes.startsWith(word))) {
+        if (Stream.of("on", "true", "yes", "1").anyMatch(yes -> yes.startsWith(lowerCase))) {
             return Optional.of("on");
         }
-        return Stream.of("off", "false", "no", "0").anyMatch(no -> no.startsWith(word))
+        return Stream.of("off", "false", "no", "0").anyMatch(no -> no.startsWith(lowerCase))
                 ? Optional.of("off")
                 : Optional.empty();
     }
 
-    private static String word(boolean flag) {
+    private static String onOrOff(boolean flag) {
         return flag ? "on" : "off";
     }
 }

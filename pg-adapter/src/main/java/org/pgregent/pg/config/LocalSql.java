@@ -59,28 +59,30 @@ public final class LocalSql {
         return run(what, limit, Optional.empty(), work);
     }
 
-    private <T> T run(String what, Deadline limit, Optional<Connection> spare, Work<T> work)
+    private <T> T run(String what, Deadline limit, Optional<Connection> fallback, Work<T> work)
             throws PostgresException, InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
         }
-        // A socket read ignores interrupts. So query on another thread; if interrupted, this one aborts the connection.
+        // Socket reads ignore interrupts, so query on another thread. An interrupted caller aborts the connection.
         AtomicReference<Connection> open = new AtomicReference<>();
         FutureTask<T> task = new FutureTask<>(() -> {
             Connection opened;
-            boolean impatient = spare.isPresent() && standby.getAsBoolean();
+            boolean standbyFallback = fallback.isPresent() && standby.getAsBoolean();
             try {
-                opened = connections.local("Patroni", impatient ? limit.atMost(STANDBY_CONNECT_TIMEOUT) : limit, limit);
+                opened = connections.local(
+                        "Patroni", standbyFallback ? limit.atMost(STANDBY_CONNECT_TIMEOUT) : limit, limit);
             } catch (SQLException noLogin) {
-                // Fall back to the heartbeat connection only if its backend cannot miss a reload requested earlier.
-                // That holds if the server itself refused the login, as the postmaster has then forwarded SIGHUP. On a
-                // standby, fall back anyway: its postmaster handles the SIGHUP before any later promotion.
-                boolean answered = noLogin instanceof PSQLException error && error.getServerErrorMessage() != null;
-                if (spare.isEmpty() || !(answered || impatient) || Thread.interrupted()) {
+                // The heartbeat session must not run this with settings from before the last reload. If the server
+                // refused the login, the postmaster is responsive and has forwarded the SIGHUP to that session. A
+                // standby may always use the session, because it handles the SIGHUP before any promotion.
+                boolean refusedByServer =
+                        noLogin instanceof PSQLException error && error.getServerErrorMessage() != null;
+                if (fallback.isEmpty() || !(refusedByServer || standbyFallback) || Thread.interrupted()) {
                     throw noLogin;
                 }
                 LOG.debug("Cannot connect for {}; using the heartbeat connection", what, noLogin);
-                try (Statement statement = spare.get().createStatement()) {
+                try (Statement statement = fallback.get().createStatement()) {
                     return work.with(statement);
                 }
             }

@@ -186,18 +186,18 @@ public final class PgConfigFiles {
     private boolean writeConf(ConfigPlan plan, RunAs role, Deadline deadline)
             throws IOException, PostgresException, InterruptedException {
         String text = render(plan, role);
-        ConfigPlan fitting;
+        ConfigPlan validated;
         if (requestedPlan.equals(Optional.of(plan))) {
-            fitting = validatedPlan.orElse(plan);
+            validated = validatedPlan.orElse(plan);
         } else {
-            fitting = text.equals(conf.text()) ? plan : validate(plan, role, deadline);
+            validated = text.equals(conf.text()) ? plan : validate(plan, role, deadline);
             List<String> known = validatedPlan.map(ConfigPlan::warnings).orElse(List.of());
-            fitting.warnings().stream().filter(line -> !known.contains(line)).forEach(LOG::warn);
+            validated.warnings().stream().filter(line -> !known.contains(line)).forEach(LOG::warn);
         }
-        validatedPlan = Optional.of(fitting);
+        validatedPlan = Optional.of(validated);
         // While the user's include files have an error, skip the cache, so that the next write checks them again.
         requestedPlan = Optional.of(plan).filter(any -> !usesLastValid());
-        boolean changed = AtomicFiles.write(conf.path(), render(fitting, role), backups.mode());
+        boolean changed = AtomicFiles.write(conf.path(), render(validated, role), backups.mode());
         if (!usesLastValid()) {
             Files.deleteIfExists(base.resolveSibling(LAST_VALID));
         }
@@ -235,19 +235,19 @@ public final class PgConfigFiles {
         try {
             for (int i = 0; i < CHECKS; i++) {
                 AtomicFiles.write(draft, render(plan, role), backups.mode());
-                List<ParameterError> complaints = check.findErrors(draft, deadline);
-                ConfigPlan mended = plan.corrected(complaints);
-                if (mended.equals(plan)) {
-                    complaints.forEach(complaint -> LOG.warn(
+                List<ParameterError> errors = check.findErrors(draft, deadline);
+                ConfigPlan corrected = plan.corrected(errors);
+                if (corrected.equals(plan)) {
+                    errors.forEach(error -> LOG.warn(
                             "PostgreSQL rejects its configuration because of an error in a file other than {}: {}",
                             conf.path(),
-                            SecretMasking.isSecret(complaint.name()) ? complaint.name() : complaint.reason()));
-                    mended = complaints.isEmpty() ? plan : withLastValid(plan, deadline);
-                    if (mended.equals(plan)) {
+                            SecretMasking.isSecret(error.name()) ? error.name() : error.reason()));
+                    corrected = errors.isEmpty() ? plan : withLastValid(plan, deadline);
+                    if (corrected.equals(plan)) {
                         break;
                     }
                 }
-                plan = mended;
+                plan = corrected;
             }
         } finally {
             Files.deleteIfExists(draft);

@@ -91,13 +91,13 @@ public final class BaseBackup {
                 ResultSet rows = statement.executeQuery(
                         "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname !~ '^pg_'")) {
             while (rows.next()) {
-                String there = rows.getString(1);
-                String mapping = "tablespace-mapping=" + there + "=";
+                String location = rows.getString(1);
+                String mapping = "tablespace-mapping=" + location + "=";
                 targets.add(Path.of(options.stream()
                         .filter(option -> option.startsWith(mapping))
                         .map(option -> option.substring(mapping.length()))
                         .findFirst()
-                        .orElse(there)));
+                        .orElse(location)));
             }
         } catch (SQLException e) {
             LOG.info("Cannot query the tablespaces of {}; cloning anyway: {}", source.name(), Connections.oneLine(e));

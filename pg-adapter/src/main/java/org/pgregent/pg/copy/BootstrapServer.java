@@ -128,7 +128,7 @@ public final class BootstrapServer {
                 return;
             }
             if (answer.outcome() == PgProbe.Outcome.REFUSED) {
-                throw new PostgresException(answer.trouble().orElse("PostgreSQL rejected the agent's connection"));
+                throw new PostgresException(answer.error().orElse("PostgreSQL rejected the agent's connection"));
             }
             if (answer.row().isPresent() && !logged) {
                 LOG.info("waiting for end of recovery after bootstrap");

@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs archive_command for the WAL files that a stopped server has not archived yet. They would be lost once the node
- * is rewound or follows another. A broken archive delays the node by some minutes but does not block it.
+ * is rewound or becomes a standby. A broken archive delays the node by some minutes but does not block it.
  */
 final class PendingWalArchiver {
 

@@ -33,7 +33,7 @@ public final class ClusterIdentityFile {
 
     /** Returns the system identifier recorded in the file, where it is the last word of the first line. */
     public Optional<String> systemId() {
-        return get().map(note -> note.substring(note.lastIndexOf(' ') + 1));
+        return get().map(line -> line.substring(line.lastIndexOf(' ') + 1));
     }
 
     /** Whether the file was written on another machine. False if either machine ID is unknown. */

@@ -88,19 +88,19 @@ public final class Observer {
         }
     }
 
-    public PostgresView observe(Applied applied, MarkerFile freshCopy, Deadline deadline) {
-        List<String> troubles = new ArrayList<>();
-        // Read the "new clone has not caught up" flag before the WAL position. In the other order, an old position
-        // could be reported together with a flag that was cleared since.
-        boolean fresh = freshCopy.isSet();
+    public PostgresView observe(Applied applied, MarkerFile catchUpPending, Deadline deadline) {
+        List<String> errors = new ArrayList<>();
+        // This marker is set until a new clone has caught up. Read it before the WAL position, or the view could report
+        // the clone as caught up together with a position from before that.
+        boolean newClone = catchUpPending.isSet();
         DataDir dataDir = dataDirectory.state();
         if (dataDir == DataDir.INTERRUPTED) {
-            troubles.add(dataDirectory.interruptedCloneMessage());
+            errors.add(dataDirectory.interruptedCloneMessage());
         }
         Optional<ProcFs.Stat> postmaster = process.postmaster();
-        boolean leftovers = postmaster.isEmpty() && process.isAnyAlive();
-        if (leftovers) {
-            troubles.add("there is no postmaster, but its child processes are still running or cannot be inspected");
+        boolean orphans = postmaster.isEmpty() && process.isAnyAlive();
+        if (orphans) {
+            errors.add("there is no postmaster, but its child processes are still running or cannot be inspected");
         }
         boolean stopping = postmaster.isPresent() && process.announcedState().equals("stopping");
         if (stopping) {
@@ -108,13 +108,13 @@ public final class Observer {
             probe.close();
         }
         Optional<Answer> answer = dataDir == DataDir.PRESENT && postmaster.isPresent() && !stopping
-                ? queryStatus(postmaster.get(), deadline, troubles)
+                ? queryStatus(postmaster.get(), deadline, errors)
                 : Optional.empty();
-        Process state = leftovers ? Process.STARTING : stateOf(postmaster, answer);
+        Process state = orphans ? Process.STARTING : stateOf(postmaster, answer);
         Optional<Control> control = dataDir == DataDir.PRESENT
-                ? control(state == Process.STOPPED ? Duration.ZERO : CONTROL_MAX_AGE, deadline, troubles)
+                ? control(state == Process.STOPPED ? Duration.ZERO : CONTROL_MAX_AGE, deadline, errors)
                 : Optional.empty();
-        answer.flatMap(Answer::trouble).ifPresent(troubles::add);
+        answer.flatMap(Answer::error).ifPresent(errors::add);
         Optional<ProbeRow> row = answer.flatMap(Answer::row);
         Probe outcome = stopping ? Probe.SHUTTING_DOWN : outcome(answer, state, postmaster);
         boolean answered = outcome == Probe.ANSWERED;
@@ -150,9 +150,9 @@ public final class Observer {
                         sync.sendersBy(applied.synchronousCommit()),
                         sync.waitingCommits(),
                         applied.clientsHeld(),
-                        fresh,
-                        sync.replaying() || !position.sure()),
-                troubles.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", troubles)));
+                        newClone,
+                        sync.replaying() || !position.certain()),
+                errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors)));
     }
 
     /** Queries only the synchronous replication state. Returns {@link SyncState#NONE} unless a primary answers. */
@@ -179,12 +179,13 @@ public final class Observer {
         }
         PgProbe.Answer answer =
                 probe.queryStatus(postmaster.get().id(), PgVersions.ofDataDirectory(config.dataDir()), deadline);
-        return answer.outcome() == PgProbe.Outcome.REFUSED ? answer.trouble() : Optional.empty();
+        return answer.outcome() == PgProbe.Outcome.REFUSED ? answer.error() : Optional.empty();
     }
 
     private ReplayedTimeline.Corrected wal(String postmasterId, ProbeRow row, Deadline deadline) {
-        boolean doubtful = row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
-        return doubtful
+        boolean timelineUncertain =
+                row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
+        return timelineUncertain
                 ? replayedTimeline.correct(postmasterId, row.wal(), deadline)
                 : replayedTimeline.remember(postmasterId, row.wal());
     }
@@ -204,12 +205,12 @@ public final class Observer {
         return Optional.empty();
     }
 
-    private Optional<Answer> queryStatus(ProcFs.Stat postmaster, Deadline deadline, List<String> troubles) {
+    private Optional<Answer> queryStatus(ProcFs.Stat postmaster, Deadline deadline, List<String> errors) {
         try {
             return Optional.of(
                     probe.queryStatus(postmaster.id(), PgVersions.ofDataDirectory(config.dataDir()), deadline));
         } catch (PostgresException e) {
-            troubles.add(e.getMessage());
+            errors.add(e.getMessage());
             return Optional.empty();
         }
     }
@@ -241,18 +242,18 @@ public final class Observer {
 
     /** Whether postmaster.pid says that the server is ready, but nothing listens at the address the agent uses. */
     private boolean isOpenElsewhere(Answer answer) {
-        boolean cannotConnectNow = answer.trouble().orElse("").contains("57P03");
+        boolean cannotConnectNow = answer.error().orElse("").contains("57P03");
         return !cannotConnectNow && List.of("ready", "standby").contains(process.announcedState());
     }
 
-    private Optional<Control> control(Duration age, Deadline deadline, List<String> troubles) {
+    private Optional<Control> control(Duration age, Deadline deadline, List<String> errors) {
         try {
             return Optional.of(controlData.listing(deadline, age).control());
         } catch (PostgresException e) {
-            troubles.add(e.getMessage());
+            errors.add(e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            troubles.add("interrupted while reading pg_control");
+            errors.add("interrupted while reading pg_control");
         }
         return Optional.empty();
     }

@@ -51,12 +51,12 @@ public final class PgProbe implements AutoCloseable {
     /**
      * @param row the query result; after {@code REFUSED} or {@code ERROR}, the partial status from a replication
      *     connection, if any
-     * @param trouble the error message for the operator; empty if the query succeeded
+     * @param error the error message for the operator; empty if the query succeeded
      */
-    public record Answer(Outcome outcome, Optional<ProbeRow> row, Optional<String> trouble) {
+    public record Answer(Outcome outcome, Optional<ProbeRow> row, Optional<String> error) {
 
-        private static Answer without(Outcome outcome, String trouble) {
-            return new Answer(outcome, Optional.empty(), Optional.of(trouble));
+        private static Answer without(Outcome outcome, String message) {
+            return new Answer(outcome, Optional.empty(), Optional.of(message));
         }
 
         boolean isRejection() {
@@ -124,10 +124,10 @@ public final class PgProbe implements AutoCloseable {
         if (answer.isRejection() && answer.outcome() != last) {
             LOG.warn(
                     "The status query failed, but PostgreSQL is left running. {}",
-                    answer.trouble().orElseThrow());
+                    answer.error().orElseThrow());
         }
         last = answer.outcome();
-        return answer.isRejection() ? new Answer(last, overReplicationConnection(), answer.trouble()) : answer;
+        return answer.isRejection() ? new Answer(last, overReplicationConnection(), answer.error()) : answer;
     }
 
     /** Reconnects with the changed settings. If that fails, the current connection stays in use. */
@@ -139,7 +139,7 @@ public final class PgProbe implements AutoCloseable {
         } catch (SQLException e) {
             LOG.warn(
                     "Cannot connect to PostgreSQL with the changed settings; keeping the old connection: {}",
-                    failed(e).trouble().orElse(""));
+                    failed(e).error().orElse(""));
         }
     }
 
@@ -212,15 +212,15 @@ public final class PgProbe implements AutoCloseable {
             return Answer.without(
                     Outcome.REFUSED,
                     "Authentication as \"%s\" failed on %s; check postgresql.authentication.superuser and pg_hba.conf: %s"
-                            .formatted(connections.users().superuser().username(), connections.here(), why));
+                            .formatted(connections.users().superuser().username(), connections.localAddress(), why));
         }
-        // With a dead disk, hung sessions use up all connections. So after a timeout, too_many_connections (53300)
-        // counts as a hang.
+        // If the disk hangs, blocked sessions use up all connections. So too_many_connections (53300) counts as a hang
+        // if the previous query timed out.
         boolean hangs = isTimeout(e) || state.equals("53300") && last == Outcome.FAILED;
         boolean badStorage = state.equals("58030") || state.equals("53100") || state.startsWith("XX");
         return Answer.without(
                 hangs || badStorage ? Outcome.FAILED : Outcome.ERROR,
-                "The agent cannot query PostgreSQL on " + connections.here() + ": " + why);
+                "The agent cannot query PostgreSQL on " + connections.localAddress() + ": " + why);
     }
 
     private static boolean isTimeout(SQLException e) {

@@ -44,7 +44,7 @@ public final class ReadinessWaiter {
     public void await(PgConfigFiles.RunAs role, Deadline deadline) throws PostgresException, InterruptedException {
         int major = PgVersions.ofDataDirectory(config.dataDir());
         Role wanted = role.standby() ? Role.REPLICA : Role.PRIMARY;
-        String trouble = "it has not answered yet";
+        String lastError = "it has not answered yet";
         while (true) {
             Optional<ProcFs.Stat> postmaster = process.postmaster();
             if (postmaster.isEmpty()) {
@@ -70,9 +70,9 @@ public final class ReadinessWaiter {
             }
             // Report the previous query's error: the last query had almost no time left, so its error says little.
             if (deadline.hasPassed()) {
-                throw new PostgresException("PostgreSQL did not accept connections in time: " + trouble);
+                throw new PostgresException("PostgreSQL did not accept connections in time: " + lastError);
             }
-            trouble = answer.trouble().orElse("it is not yet a " + wanted);
+            lastError = answer.error().orElse("it is not yet a " + wanted);
             deadline.pause(POLL);
         }
     }

@@ -35,7 +35,7 @@ public final class ReplayedTimeline {
     private volatile Deadline nextLogin = Deadline.in(Duration.ZERO);
 
     /** A WAL position. {@code sure} is false if the real timeline may be later; the standby then must not vote. */
-    record Corrected(Wal wal, boolean sure) {}
+    record Corrected(Wal wal, boolean certain) {}
 
     public ReplayedTimeline(TimelineCheck check, SkippedTimelines histories) {
         this.histories = histories;

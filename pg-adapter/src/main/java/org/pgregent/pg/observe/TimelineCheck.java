@@ -69,11 +69,11 @@ public final class TimelineCheck {
     /**
      * Verifies that the other server is reachable and belongs to the same cluster, before the local data is deleted.
      *
-     * @param noted the last known local system identifier; used only if pg_control is damaged
+     * @param recordedId the last known local system identifier; used only if pg_control is damaged
      */
-    public void requireSameCluster(Upstream other, Optional<String> noted, Deadline deadline)
+    public void requireSameCluster(Upstream other, Optional<String> recordedId, Deadline deadline)
             throws PostgresException, InterruptedException {
-        String there = systemIdOf(other, deadline);
+        String remoteId = systemIdOf(other, deadline);
         if (!controlData.exists()) {
             return;
         }
@@ -81,13 +81,13 @@ public final class TimelineCheck {
         try {
             own = controlData.read(deadline).systemId().value();
         } catch (PostgresException e) {
-            own = noted.orElseThrow(() -> e);
+            own = recordedId.orElseThrow(() -> e);
             LOG.warn("Cannot read pg_control; using the last known system identifier {}: {}", own, e.getMessage());
         }
-        if (!own.equals(there)) {
+        if (!own.equals(remoteId)) {
             throw new PostgresException(
                     "the data directory was not deleted: it has the system identifier " + own + ", and " + other.name()
-                            + " has " + there + ". If the local data is not needed, delete it manually");
+                            + " has " + remoteId + ". If the local data is not needed, delete it manually");
         }
     }
 

@@ -86,8 +86,7 @@ public final class WalSenders {
     }
 
     /**
-     * Polls until each process has reloaded the configuration. The sign is that /proc shows it asleep between two
-     * queries that both show its main loop's wait event: it cannot sleep there with a SIGHUP still pending.
+     * Polls until each process has reloaded the configuration. A process cannot sleep in its main loop with a SIGHUP pending. So it has reloaded if two queries show it in that loop, and /proc shows it asleep in between.
      */
     private static void awaitProcesses(Statement statement, String query, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {

@@ -224,7 +224,7 @@ public final class DataDirectory {
      */
     public void fillBy(Phase phase, Filling program) throws PostgresException, InterruptedException {
         boolean done = false;
-        boolean nothingThere = Files.notExists(content.pgControl());
+        boolean controlWasAbsent = Files.notExists(content.pgControl());
         try {
             markers.begin(phase);
             program.run();
@@ -233,17 +233,19 @@ public final class DataDirectory {
             throw new PostgresException("cannot record that " + dataDir + " is being populated: " + reason(e), e);
         } finally {
             if (!done) {
-                markFailed(nothingThere);
+                markFailed(controlWasAbsent);
             }
         }
     }
 
-    /** Records a failed bootstrap or clone. {@code nothingThere} means that pg_control was absent when it began. */
-    private void markFailed(boolean nothingThere) {
+    /** Records a failed bootstrap or clone. {@code controlWasAbsent} tells whether it began without pg_control. */
+    private void markFailed(boolean controlWasAbsent) {
         // Clear the interrupt flag temporarily, because an interrupted thread cannot write through a FileChannel.
         boolean interrupted = Thread.interrupted();
         try {
-            if (nothingThere && content.hasControl() && content.controlChanged().compareTo(markers.since()) < 0) {
+            if (controlWasAbsent
+                    && content.hasControl()
+                    && content.controlChanged().compareTo(markers.since()) < 0) {
                 LOG.warn(
                         "The clone failed, but {} now holds older data, probably from a disk mounted meanwhile; keeping that data",
                         dataDir);

@@ -33,7 +33,7 @@ public final class DataDirectoryMarkers {
          */
         SETTING_UP;
 
-        private String word() {
+        private String label() {
             return name().toLowerCase(Locale.ROOT).replace('_', ' ');
         }
     }
@@ -68,7 +68,7 @@ public final class DataDirectoryMarkers {
         }
         // An unknown phase was written by a newer version. Treat it as COPYING, which preserves the data.
         return Stream.of(Phase.values())
-                .filter(known -> known.word().equals(phase.get()))
+                .filter(known -> known.label().equals(phase.get()))
                 .findFirst()
                 .orElse(Phase.COPYING);
     }
@@ -98,7 +98,7 @@ public final class DataDirectoryMarkers {
     }
 
     void begin(Phase phase) throws IOException {
-        AtomicFiles.write(unfinished, dataDir + "\n" + phase.word() + "\n", AtomicFiles.PRIVATE_FILE);
+        AtomicFiles.write(unfinished, dataDir + "\n" + phase.label() + "\n", AtomicFiles.PRIVATE_FILE);
         Files.deleteIfExists(filling);
     }
 

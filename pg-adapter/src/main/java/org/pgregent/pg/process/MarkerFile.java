@@ -16,15 +16,15 @@ public final class MarkerFile {
 
     private static final Logger LOG = LoggerFactory.getLogger(MarkerFile.class);
 
-    private final List<Path> places;
+    private final List<Path> paths;
 
     public MarkerFile(Path file) {
-        this.places = List.of(file);
+        this.paths = List.of(file);
     }
 
     /** Creates a marker that is written to the data directory instead if the state directory is not writable. */
     public MarkerFile(Path file, Path dataDir) {
-        this.places = List.of(file, dataDir.resolve("pgregent." + file.getFileName()));
+        this.paths = List.of(file, dataDir.resolve("pgregent." + file.getFileName()));
     }
 
     /** Whether the marker file exists. Also true if the state directory cannot be read. */
@@ -33,7 +33,7 @@ public final class MarkerFile {
     }
 
     private Stream<Path> existing() {
-        return places.stream().filter(file -> file.equals(places.get(0)) ? !Files.notExists(file) : Files.exists(file));
+        return paths.stream().filter(file -> file.equals(paths.get(0)) ? !Files.notExists(file) : Files.exists(file));
     }
 
     /** Whether the marker file contains this text. Also true if the file or the state directory cannot be read. */
@@ -52,7 +52,7 @@ public final class MarkerFile {
 
     public void write(String text) throws PostgresException {
         IOException failure = null;
-        for (Path file : places) {
+        for (Path file : paths) {
             try {
                 AtomicFiles.write(file, text + "\n", AtomicFiles.PRIVATE_FILE);
                 return;
@@ -61,7 +61,7 @@ public final class MarkerFile {
             }
         }
         throw new PostgresException(
-                "cannot write " + places.stream().map(Path::toString).collect(Collectors.joining(" or ")) + ": "
+                "cannot write " + paths.stream().map(Path::toString).collect(Collectors.joining(" or ")) + ": "
                         + DataDirectory.reason(failure),
                 failure);
     }
@@ -71,7 +71,7 @@ public final class MarkerFile {
             write("");
             return;
         }
-        for (Path file : places) {
+        for (Path file : paths) {
             try {
                 if (Files.deleteIfExists(file)) {
                     AtomicFiles.sync(file.getParent());

@@ -51,9 +51,9 @@ public final class PgProcess implements AutoCloseable {
 
     /** Returns the running postmaster. If /proc is unreadable, it returns empty, but {@link #isAnyAlive} is true. */
     public Optional<ProcFs.Stat> postmaster() {
-        ProcFs.Stat mine = known;
-        if (mine != null && ProcFs.isAlive(mine)) {
-            return Optional.of(mine);
+        ProcFs.Stat postmaster = known;
+        if (postmaster != null && ProcFs.isAlive(postmaster)) {
+            return Optional.of(postmaster);
         }
         try {
             Optional<ProcFs.Stat> found = byFile();
@@ -82,9 +82,10 @@ public final class PgProcess implements AutoCloseable {
 
     /** Whether any server process is running, even without a postmaster. Also true if that cannot be determined. */
     public boolean isAnyAlive() {
-        ProcFs.Stat mine = known;
+        ProcFs.Stat postmaster = known;
         try {
-            return mine != null && ProcFs.isAlive(mine) || !processes.scan().isNone();
+            return postmaster != null && ProcFs.isAlive(postmaster)
+                    || !processes.scan().isNone();
         } catch (UncheckedIOException e) {
             LOG.debug("Cannot list processes; assuming that PostgreSQL is running", e);
             return true;
@@ -117,11 +118,11 @@ public final class PgProcess implements AutoCloseable {
         start(List.of("setsid", "setpriv", "--pdeathsig", "KILL", "--"), arguments, deadline);
     }
 
-    private void start(List<String> how, List<String> arguments, Deadline deadline)
+    private void start(List<String> launcher, List<String> arguments, Deadline deadline)
             throws PostgresException, InterruptedException {
         cleanUpDeadPostmaster(deadline);
         String program = programs.find("postgres").toString();
-        List<String> command = new ArrayList<>(how);
+        List<String> command = new ArrayList<>(launcher);
         command.add(program);
         command.addAll(arguments);
         ProcessBuilder builder = new ProcessBuilder(command)
@@ -269,9 +270,9 @@ public final class PgProcess implements AutoCloseable {
     }
 
     private void killAll() {
-        ProcFs.Stat mine = known;
-        if (mine != null) {
-            kill(mine);
+        ProcFs.Stat postmaster = known;
+        if (postmaster != null) {
+            kill(postmaster);
         }
         try {
             processes.scan().all().forEach(PgProcess::kill);

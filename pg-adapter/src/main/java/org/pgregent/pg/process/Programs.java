@@ -35,10 +35,10 @@ public final class Programs {
     public Path find(String program) throws PostgresException {
         String file = nameOf(program);
         Optional<Path> directory = binDir;
-        List<Path> places = directory.map(List::of).orElseGet(this::defaultSearchPath);
-        for (Path place : places) {
-            if (isProgram(place.resolve(file))) {
-                return place.resolve(file);
+        List<Path> searchPath = directory.map(List::of).orElseGet(this::defaultSearchPath);
+        for (Path candidate : searchPath) {
+            if (isProgram(candidate.resolve(file))) {
+                return candidate.resolve(file);
             }
         }
         throw new PostgresException(directory
@@ -83,23 +83,23 @@ public final class Programs {
     }
 
     private List<Path> defaultSearchPath() {
-        List<Path> places = new ArrayList<>();
+        List<Path> searchPath = new ArrayList<>();
         for (String entry :
                 Optional.ofNullable(System.getenv("PATH")).orElse("").split(":")) {
             if (!entry.isEmpty()) {
-                places.add(Path.of(entry));
+                searchPath.add(Path.of(entry));
             }
         }
-        places.addAll(installed(Path.of("/usr")));
-        return serversFirst(places, nameOf("postgres"));
+        searchPath.addAll(installed(Path.of("/usr")));
+        return serversFirst(searchPath, nameOf("postgres"));
     }
 
     /** Puts the postgres executable's directory (symlinks resolved) first, so that all programs have its version. */
-    static List<Path> serversFirst(List<Path> places, String server) {
-        List<Path> ordered = new ArrayList<>(places);
-        for (Path place : places) {
-            if (isProgram(place.resolve(server))) {
-                ordered.add(0, realDirectory(place.resolve(server)));
+    static List<Path> serversFirst(List<Path> searchPath, String server) {
+        List<Path> ordered = new ArrayList<>(searchPath);
+        for (Path candidate : searchPath) {
+            if (isProgram(candidate.resolve(server))) {
+                ordered.add(0, realDirectory(candidate.resolve(server)));
                 break;
             }
         }

@@ -27,10 +27,10 @@ public final class UserCommand {
 
     public static UserCommand start(String command, List<String> arguments, Map<String, String> environment)
             throws PostgresException {
-        List<String> words = new ArrayList<>(List.of("setsid"));
-        words.addAll(splitArguments(command));
-        words.addAll(arguments);
-        ProcessBuilder builder = new ProcessBuilder(words)
+        List<String> argv = new ArrayList<>(List.of("setsid"));
+        argv.addAll(splitArguments(command));
+        argv.addAll(arguments);
+        ProcessBuilder builder = new ProcessBuilder(argv)
                 .redirectInput(Redirect.from(new File("/dev/null")))
                 .redirectOutput(Redirect.INHERIT)
                 .redirectError(Redirect.INHERIT);
@@ -45,11 +45,11 @@ public final class UserCommand {
 
     public static List<String> splitArguments(String command) throws PostgresException {
         try {
-            List<String> words = ShellWords.split(command);
-            if (words.isEmpty()) {
+            List<String> argv = ShellWords.split(command);
+            if (argv.isEmpty()) {
                 throw new PostgresException("an empty command cannot be run");
             }
-            return words;
+            return argv;
         } catch (IllegalArgumentException e) {
             throw new PostgresException("cannot parse the command: " + e.getMessage(), e);
         }

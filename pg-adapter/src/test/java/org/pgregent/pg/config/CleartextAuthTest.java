@@ -61,19 +61,19 @@ class CleartextAuthTest {
     }
 
     @Test
-    void withoutAReadableFileClearTextMayBeNeeded(@TempDir Path folder) throws Exception {
-        PgConfig.Directories folders =
-                PgFixture.config(folder, "n1", 5432, PgFixture.USERS).directories();
-        assertThat(CleartextAuth.neededLocally(folders))
+    void withoutAReadableFileClearTextMayBeNeeded(@TempDir Path tempDir) throws Exception {
+        PgConfig.Directories directories =
+                PgFixture.config(tempDir, "n1", 5432, PgFixture.USERS).directories();
+        assertThat(CleartextAuth.neededLocally(directories))
                 .hasValueSatisfying(why -> assertThat(why).contains("does not set hba_file"));
-        Path rules = folder.resolve("rules");
-        Files.createDirectories(folders.configDir());
+        Path rules = tempDir.resolve("rules");
+        Files.createDirectories(directories.configDir());
         Files.writeString(
-                folders.configDir().resolve("postgresql.conf"), ConfFile.HEADER + "hba_file = '" + rules + "'\n");
-        assertThat(CleartextAuth.neededLocally(folders))
+                directories.configDir().resolve("postgresql.conf"), ConfFile.HEADER + "hba_file = '" + rules + "'\n");
+        assertThat(CleartextAuth.neededLocally(directories))
                 .hasValueSatisfying(why -> assertThat(why).startsWith(rules + " cannot be read"));
         Files.writeString(rules, "local all all peer\n");
-        assertThat(CleartextAuth.neededLocally(folders)).isEmpty();
+        assertThat(CleartextAuth.neededLocally(directories)).isEmpty();
     }
 
     @Test

@@ -12,7 +12,7 @@ class ConfigCheckTest {
 
     @Test
     void parsesTheServersParameterErrors() {
-        List<ParameterError> complaints = ConfigCheck.read("""
+        List<ParameterError> errors = ConfigCheck.read("""
                 LOG:  unrecognized configuration parameter "foo" in file "/x" line 3
                 LOG:  5 kB is outside the valid range for parameter "work_mem" (64 .. 2147483647)
                 LOG:  5 8kB is outside the valid range for parameter "shared_buffers" (16 .. 1073741823)
@@ -24,7 +24,7 @@ class ConfigCheckTest {
                 LOG:  parameter "autovacuum" requires a Boolean value
                 FATAL:  configuration file "/x" contains errors
                 """.lines().toList());
-        assertThat(complaints)
+        assertThat(errors)
                 .extracting(ParameterError::name)
                 .containsExactly(
                         "foo",
@@ -35,7 +35,7 @@ class ConfigCheckTest {
                         "log_statement",
                         "timezone",
                         "autovacuum");
-        assertThat(complaints)
+        assertThat(errors)
                 .extracting(ParameterError::nearest)
                 .containsExactly(
                         Optional.empty(),
@@ -46,7 +46,7 @@ class ConfigCheckTest {
                         Optional.empty(),
                         Optional.empty(),
                         Optional.empty());
-        assertThat(complaints.get(0).reason()).isEqualTo("unrecognized configuration parameter \"foo\"");
-        assertThat(complaints.get(5).reason()).endsWith("\"nonsense\": Available values: none, ddl, mod, all.");
+        assertThat(errors.get(0).reason()).isEqualTo("unrecognized configuration parameter \"foo\"");
+        assertThat(errors.get(5).reason()).endsWith("\"nonsense\": Available values: none, ddl, mod, all.");
     }
 }

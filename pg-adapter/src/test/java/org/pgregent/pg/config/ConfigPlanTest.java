@@ -57,11 +57,11 @@ class ConfigPlanTest {
                 Map.of(),
                 config.bootstrap(),
                 Optional.empty());
-        PostgresSettings clusters =
+        PostgresSettings clusterSettings =
                 new PostgresSettings(new TreeMap<>(Map.of("synchronous_standby_names", "theirs")), Map.of(), List.of());
-        assertThat(ConfigPlan.of(clusters, own, RunAs.PRIMARY, 15).parameters())
+        assertThat(ConfigPlan.of(clusterSettings, own, RunAs.PRIMARY, 15).parameters())
                 .containsEntry("synchronous_standby_names", "mine");
-        assertThat(ConfigPlan.of(clusters, config, RunAs.PRIMARY, 15).parameters())
+        assertThat(ConfigPlan.of(clusterSettings, config, RunAs.PRIMARY, 15).parameters())
                 .containsEntry("synchronous_standby_names", "theirs");
     }
 
@@ -161,7 +161,7 @@ class ConfigPlanTest {
                 Map.of("max_connections", "1000000", "work_mem", "5kB", "jit", "perhaps", "archive_command", "s3cret"),
                 Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "soon")),
                 STANDBY);
-        ConfigPlan mended = plan.corrected(List.of(
+        ConfigPlan corrected = plan.corrected(List.of(
                 new ParameterError("max_connections", "too many", Optional.of(new Limit("262143", false))),
                 new ParameterError("work_mem", "too low", Optional.of(new Limit("64kB", true))),
                 new ParameterError("jit", "requires a Boolean value", Optional.empty()),
@@ -169,22 +169,22 @@ class ConfigPlanTest {
                 new ParameterError("recovery_min_apply_delay", "invalid", Optional.empty()),
                 new ParameterError("port", "what now", Optional.empty()),
                 new ParameterError("of_another_file", "unknown", Optional.empty())));
-        assertThat(mended.parameters())
+        assertThat(corrected.parameters())
                 .containsEntry("max_connections", "100")
                 .containsEntry("work_mem", "64kB")
                 .containsEntry("port", "5432")
                 .doesNotContainKeys("jit", "archive_command");
-        assertThat(mended.commandLine()).containsEntry("max_connections", "100");
-        assertThat(mended.recovery()).doesNotContainKey("recovery_min_apply_delay");
-        assertThat(mended.warnings())
+        assertThat(corrected.commandLine()).containsEntry("max_connections", "100");
+        assertThat(corrected.recovery()).doesNotContainKey("recovery_min_apply_delay");
+        assertThat(corrected.warnings())
                 .containsExactly(
                         "postgresql parameter max_connections=1000000 failed validation, defaulting to 100",
                         "Value=5kB of parameter=work_mem is too low, increasing to 64kB",
                         "Removing unexpected parameter=jit value=perhaps from the config (requires a Boolean value)",
                         "Removing unexpected parameter=archive_command value=(hidden) from the config",
                         "Removing unexpected parameter=recovery_min_apply_delay value=soon from the config (invalid)");
-        assertThat(mended.corrected(List.of(new ParameterError("port", "", Optional.empty()))))
-                .isEqualTo(mended);
+        assertThat(corrected.corrected(List.of(new ParameterError("port", "", Optional.empty()))))
+                .isEqualTo(corrected);
     }
 
     @Test

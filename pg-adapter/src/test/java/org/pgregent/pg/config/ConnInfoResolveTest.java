@@ -22,7 +22,7 @@ class ConnInfoResolveTest {
     }
 
     @Test
-    void nonsenseIsRefusedWithoutThePassword() {
+    void errorsForMalformedInputOmitThePassword() {
         assertThatThrownBy(() -> ConnInfo.resolve("postgres://u:s3cret@ h", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)
                 .message()

@@ -42,25 +42,25 @@ public class ConnectionsTest {
         PgConfig config = PgFixture.config(tempDir, "n1", 5432, PgFixture.USERS);
         Connections connections = new Connections(config, new PgPass(config.directories(), config.authentication()));
         HostPort wanted = config.network().local();
-        assertThat(connections.here()).isEqualTo(wanted);
+        assertThat(connections.localAddress()).isEqualTo(wanted);
         assertThat(connections.listensAsConfigured()).isTrue();
 
         Path lock = Files.createDirectories(config.dataDir()).resolve("postmaster.pid");
         Process server = server(config, "--listen_addresses=10.0.0.1,10.0.0.2", "--max_connections=9", "--port=5433");
         try {
             Files.writeString(lock, server.pid() + "\n");
-            assertThat(connections.here()).isEqualTo(new HostPort("10.0.0.1", 5433));
+            assertThat(connections.localAddress()).isEqualTo(new HostPort("10.0.0.1", 5433));
             assertThat(connections.listensAsConfigured()).isFalse();
         } finally {
             server.destroyForcibly().waitFor();
         }
-        assertThat(connections.here()).as("after its end").isEqualTo(wanted);
+        assertThat(connections.localAddress()).as("after the server has exited").isEqualTo(wanted);
 
         // A manually started server has no address on its command line, so the agent uses the configured address.
         Process manualServer = server(config, "-D", "/x");
         try {
             Files.writeString(lock, manualServer.pid() + "\n");
-            assertThat(connections.here()).isEqualTo(wanted);
+            assertThat(connections.localAddress()).isEqualTo(wanted);
         } finally {
             manualServer.destroyForcibly().waitFor();
         }
@@ -70,7 +70,8 @@ public class ConnectionsTest {
     @Test
     void aPasswordIsNotSentInClearIfThatIsForbidden() throws Exception {
         try (ServerSocket impostor = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
+            CompletableFuture<String> received =
+                    CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
             Credentials user = new Credentials("postgres", Optional.of("secret"), Map.of("require_auth", "!password"));
             PgConfig config = PgFixture.config(
                     tempDir, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
@@ -78,7 +79,7 @@ public class ConnectionsTest {
                     new Connections(config, new PgPass(config.directories(), config.authentication()));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(Duration.ofSeconds(30))))
                     .isInstanceOf(SQLException.class);
-            assertThat(heard.get(30, TimeUnit.SECONDS)).isEmpty();
+            assertThat(received.get(30, TimeUnit.SECONDS)).isEmpty();
         }
     }
 
@@ -86,7 +87,8 @@ public class ConnectionsTest {
     @Test
     void anEmptyRequireAuthAllowsAClearPassword() throws Exception {
         try (ServerSocket impostor = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            CompletableFuture<String> heard = CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
+            CompletableFuture<String> received =
+                    CompletableFuture.supplyAsync(() -> requestCleartextPassword(impostor));
             Credentials user = new Credentials("postgres", Optional.of("secret"), Map.of("require_auth", ""));
             PgConfig config = PgFixture.config(
                     tempDir, "n1", impostor.getLocalPort(), new PgConfig.Authentication(user, user, user));
@@ -94,7 +96,7 @@ public class ConnectionsTest {
                     new Connections(config, new PgPass(config.directories(), config.authentication()));
             assertThatThrownBy(() -> connections.local("test", Deadline.in(Duration.ofSeconds(30))))
                     .isInstanceOf(SQLException.class);
-            assertThat(heard.get(30, TimeUnit.SECONDS)).contains("secret");
+            assertThat(received.get(30, TimeUnit.SECONDS)).contains("secret");
         }
     }
 
@@ -129,7 +131,9 @@ public class ConnectionsTest {
         command.addAll(List.of(arguments));
         Process process =
                 new ProcessBuilder(command).directory(config.dataDir().toFile()).start();
-        assertThat(process.getInputStream().read()).as("it runs").isEqualTo('\n');
+        assertThat(process.getInputStream().read())
+                .as("the fake postmaster is running")
+                .isEqualTo('\n');
         return process;
     }
 }

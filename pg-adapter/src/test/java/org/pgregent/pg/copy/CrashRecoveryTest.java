@@ -16,9 +16,9 @@ import org.pgregent.pg.process.Programs;
 class CrashRecoveryTest {
 
     @Test
-    void keepsAllWalThatARewindMayNeed(@TempDir Path folder) throws Exception {
+    void keepsAllWalThatARewindMayNeed(@TempDir Path tempDir) throws Exception {
         Programs programs = new Programs(Optional.of(Path.of("/bin")), Map.of("postgres", "true"));
-        PgConfig config = PgFixture.config(folder, "a", 5432, PgFixture.USERS);
+        PgConfig config = PgFixture.config(tempDir, "a", 5432, PgFixture.USERS);
         Files.createDirectories(config.dataDir());
         CrashRecovery recovery = new CrashRecovery(
                 programs, config.dataDir(), config.dataDir(), new PgConfigFiles(config, null, null, null), null);

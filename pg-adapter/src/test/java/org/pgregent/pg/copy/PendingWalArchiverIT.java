@@ -78,7 +78,7 @@ class PendingWalArchiverIT {
         a.sql("INSERT INTO t VALUES (666)");
         String last = a.query("SELECT pg_walfile_name(pg_current_wal_lsn())");
         signal("KILL", a.postmasterPid());
-        await("nothing lives", () -> a.serverProcesses().isEmpty());
+        await("all server processes have exited", () -> a.serverProcesses().isEmpty());
         Files.createDirectory(archive);
 
         a.postgres.recoverCrash(LONG);
@@ -99,16 +99,17 @@ class PendingWalArchiverIT {
         b.postgres.stop(StopMode.FAST, LONG);
         b.postgres.startReplica(settings, Optional.empty(), LONG);
         Files.createDirectory(archive);
-        Path ofANodeThatDied = archive.resolve("00000002.history");
-        Files.writeString(ofANodeThatDied, "1\t0/5000000\tanother promotion\n");
+        Path foreignHistory = archive.resolve("00000002.history");
+        Files.writeString(foreignHistory, "1\t0/5000000\tanother promotion\n");
 
         b.postgres.promote(new Timeline(4), LONG);
         b.postgres.checkpoint(LONG);
 
-        await("the histories", () -> archived().containsAll(List.of("00000003.history", "00000004.history")));
+        await("the history files are archived", () -> archived()
+                .containsAll(List.of("00000003.history", "00000004.history")));
         String segment = b.query("SELECT pg_walfile_name(pg_switch_wal())");
-        await("the archiver goes on", () -> archived().contains(segment));
-        assertThat(ofANodeThatDied).hasContent("1\t0/5000000\tanother promotion\n");
+        await("the next WAL segment is archived", () -> archived().contains(segment));
+        assertThat(foreignHistory).hasContent("1\t0/5000000\tanother promotion\n");
     }
 
     @Test

@@ -107,7 +107,7 @@ class PendingWalArchiverTest {
                         "000000020000000000000001.partial 100% %x");
         assertThat(archive.resolve(SECOND)).hasContent(SECOND);
         assertThat(status())
-                .as("what has a mark and no file is left alone")
+                .as("a .ready file without a WAL file is ignored")
                 .containsExactly(
                         "000000010000000000000001.ready",
                         "000000010000000000000002.done",
@@ -152,7 +152,7 @@ class PendingWalArchiverTest {
         Path begun = tempDir.resolve("begun");
         Thread canceller = new Thread(() -> {
             try {
-                PgFixture.await("it runs", () -> Files.exists(begun));
+                PgFixture.await("archive_command is running", () -> Files.exists(begun));
             } catch (Exception e) {
                 throw new IllegalStateException(e);
             } finally {

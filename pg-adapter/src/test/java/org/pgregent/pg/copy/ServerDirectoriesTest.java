@@ -25,12 +25,12 @@ class ServerDirectoriesTest {
         try {
             Files.writeString(lock, postmaster.pid() + "\n" + data + "\n");
             ServerDirectories.removeSocketLocks(data, values, "5432");
-            assertThat(lock).as("of a living postmaster").exists();
+            assertThat(lock).as("the lock file of a running postmaster").exists();
         } finally {
             postmaster.destroyForcibly().waitFor();
         }
         ServerDirectories.removeSocketLocks(tempDir.resolve("other"), values, "5432");
-        assertThat(lock).as("of another data folder").exists();
+        assertThat(lock).as("the lock file of another data directory").exists();
         ServerDirectories.removeSocketLocks(data, values, "5432");
         assertThat(lock).doesNotExist();
     }

@@ -16,7 +16,7 @@ class ChildEnvironmentTest {
             "PG_MALLOC_ARENA_MAX", "2"));
 
     @Test
-    void programsGetNothingOfTheAgentsConfiguration() {
+    void programsDoNotInheritTheAgentsVariables() {
         ChildEnvironment.clean(environment);
         assertThat(environment).containsOnlyKeys("PATH", "PG_MALLOC_ARENA_MAX");
     }

@@ -66,7 +66,7 @@ class CommandsTest {
             }
         });
         thread.start();
-        PgFixture.await("it runs", () -> sleepers(3) > 0);
+        PgFixture.await("the program is running", () -> sleepers(3) > 0);
         thread.interrupt();
         thread.join(60_000);
         assertThat(thread.isAlive()).isFalse();

@@ -54,7 +54,9 @@ class DataDirectoryTest {
     @Test
     void isUnfinishedUntilMarkedFinished() throws Exception {
         dataDirectory.beginFilling();
-        assertThat(dataDirectory.state()).as("marked, with nothing in it").isEqualTo(DataDir.EMPTY);
+        assertThat(dataDirectory.state())
+                .as("marked as unfinished, but still empty")
+                .isEqualTo(DataDir.EMPTY);
         Files.writeString(data.resolve("half"), "");
         assertThat(dataDirectory.state()).isEqualTo(DataDir.UNFINISHED);
         assertFailedCloneIsCleanedUp();
@@ -83,7 +85,7 @@ class DataDirectoryTest {
                         Files.delete(data);
                         Files.createSymbolicLink(data, disk);
                     } catch (IOException e) {
-                        throw new PostgresException("the test cannot go on", e);
+                        throw new PostgresException("the test setup failed", e);
                     }
                     throw new PostgresException("not empty");
                 }))
@@ -100,7 +102,7 @@ class DataDirectoryTest {
             try {
                 control(System.currentTimeMillis() / 1000);
             } catch (Exception e) {
-                throw new PostgresException("the test cannot go on", e);
+                throw new PostgresException("the test setup failed", e);
             }
         });
         assertThat(dataDirectory.state()).isEqualTo(DataDir.UNFINISHED);
@@ -120,7 +122,9 @@ class DataDirectoryTest {
         assertThat(data.resolve("global/pg_control")).exists();
         dataDirectory.takeIntoUse();
         Files.delete(data.resolve("global/pg_control"));
-        assertThat(dataDirectory.state()).as("damaged, and not to be emptied").isEqualTo(DataDir.INVALID);
+        assertThat(dataDirectory.state())
+                .as("a damaged data directory must not be emptied")
+                .isEqualTo(DataDir.INVALID);
     }
 
     @Test
@@ -137,9 +141,9 @@ class DataDirectoryTest {
     void markersOfTheFormerVersionAreUnderstood() throws Exception {
         fill();
         Files.writeString(tempDir.resolve("state/unfinished"), data + "\n");
-        assertThat(dataDirectory.state()).as("restored after a failed copy").isEqualTo(DataDir.PRESENT);
+        assertThat(dataDirectory.state()).as("restored after a failed clone").isEqualTo(DataDir.PRESENT);
         Files.writeString(tempDir.resolve("state/filling"), data + "\n");
-        assertThat(dataDirectory.state()).as("killed while it was copied").isEqualTo(DataDir.INTERRUPTED);
+        assertThat(dataDirectory.state()).as("killed during a clone").isEqualTo(DataDir.INTERRUPTED);
         Files.writeString(tempDir.resolve("state/unfinished"), data + "\nof a newer version\n");
         assertThat(dataDirectory.state()).isEqualTo(DataDir.INTERRUPTED);
         Files.delete(data.resolve("global/pg_control"));
@@ -206,7 +210,9 @@ class DataDirectoryTest {
         Files.writeString(space.resolve("table"), "");
         dataDirectory.setAside();
         dataDirectory.beginFilling();
-        assertThat(space.resolve("table")).as("of a copy that was finished").exists();
+        assertThat(space.resolve("table"))
+                .as("the tablespace of a completed clone")
+                .exists();
     }
 
     @Test
@@ -221,7 +227,7 @@ class DataDirectoryTest {
                     throw new PostgresException("no such program");
                 }))
                 .isInstanceOf(PostgresException.class);
-        assertThat(kept).as("what a person can rename back").exists();
+        assertThat(kept).as("the pg_control that an operator can rename back").exists();
         assertFailedCloneIsCleanedUp();
     }
 

@@ -22,20 +22,20 @@ class PgVersionsTest {
 
     @Test
     void prefersTheNewestInstalledVersionInAnyLocation(@TempDir Path usr) throws Exception {
-        for (String folder : List.of("lib/postgresql/9.6", "lib/postgresql/15", "pgsql-18", "lib/postgresql/17")) {
-            Files.createDirectories(usr.resolve(folder));
+        for (String directory : List.of("lib/postgresql/9.6", "lib/postgresql/15", "pgsql-18", "lib/postgresql/17")) {
+            Files.createDirectories(usr.resolve(directory));
         }
         assertThat(Programs.installed(usr))
-                .map(folder -> usr.relativize(folder).toString())
+                .map(directory -> usr.relativize(directory).toString())
                 .containsExactly(
                         "pgsql-18/bin", "lib/postgresql/17/bin", "lib/postgresql/15/bin", "lib/postgresql/9.6/bin");
     }
 
     @Test
-    void allProgramsAreOfTheVersionOfTheServerInPath(@TempDir Path folder) throws Exception {
-        Path path = Files.createDirectories(folder.resolve("path"));
-        Path old = Files.createDirectories(folder.resolve("15")).toRealPath();
-        Path newest = Files.createDirectories(folder.resolve("18"));
+    void allProgramsMatchTheVersionOfPostgresInPath(@TempDir Path directory) throws Exception {
+        Path path = Files.createDirectories(directory.resolve("path"));
+        Path old = Files.createDirectories(directory.resolve("15")).toRealPath();
+        Path newest = Files.createDirectories(directory.resolve("18"));
         for (Path bin : List.of(old, newest)) {
             assertThat(Files.createFile(bin.resolve("postgres")).toFile().setExecutable(true))
                     .isTrue();

@@ -13,8 +13,8 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerLogTest {
 
     @Test
-    void rotatesALargeLog(@TempDir Path folder) throws Exception {
-        ServerLog log = new ServerLog(folder.resolve("postmaster.log"));
+    void rotatesALargeLog(@TempDir Path tempDir) throws Exception {
+        ServerLog log = new ServerLog(tempDir.resolve("postmaster.log"));
         log.begin();
         try (OutputStream server = Files.newOutputStream(log.file(), StandardOpenOption.APPEND)) {
             server.write(new byte[17 << 20]);
@@ -24,15 +24,15 @@ class ServerLogTest {
         log.truncateIfLarge();
 
         assertThat(log.file()).hasContent("still here");
-        assertThat(folder.resolve("postmaster.log.1")).hasSize(16 << 20);
+        assertThat(tempDir.resolve("postmaster.log.1")).hasSize(16 << 20);
         assertThat(log.tail()).startsWith("still here (more in ");
-        assertThat(Files.getPosixFilePermissions(folder.resolve("postmaster.log.1")))
+        assertThat(Files.getPosixFilePermissions(tempDir.resolve("postmaster.log.1")))
                 .isEqualTo(AtomicFiles.PRIVATE_FILE);
     }
 
     @Test
-    void theLogTailShowsWhyAStartFailed(@TempDir Path folder) throws Exception {
-        Path file = folder.resolve("failed.log");
+    void theLogTailShowsWhyAStartFailed(@TempDir Path tempDir) throws Exception {
+        Path file = tempDir.resolve("failed.log");
         Files.writeString(
                 file,
                 "FATAL:  No space left on device\n" + "FATAL:  the database system is in recovery mode\n".repeat(9));

@@ -69,7 +69,7 @@ class ServerProcessesTest {
             long deadline =
                     new BootClock().monotonicNanos() + Duration.ofSeconds(1).toNanos();
             assertThat(guard.arm(deadline, Duration.ofMillis(500), LONG)).isTrue();
-            await("the guard has killed it", () -> !server.isAlive());
+            await("the guard has killed the server", () -> !server.isAlive());
             guard.quit(LONG);
         }
     }
@@ -87,11 +87,13 @@ class ServerProcessesTest {
             long deadline =
                     new BootClock().monotonicNanos() + Duration.ofSeconds(3).toNanos();
             assertThat(guard.arm(deadline, Duration.ofSeconds(1), LONG)).isTrue();
-            assertThat(guard.ensure(LONG)).as("it has noted the server").isTrue();
+            assertThat(guard.ensure(LONG))
+                    .as("the guard has recorded the server's PID")
+                    .isTrue();
             limitDescriptors(pid, "3:");
-            await("the guard has killed it", () -> !server.isAlive());
+            await("the guard has killed the server", () -> !server.isAlive());
             limitDescriptors(pid, "1024:");
-            assertThat(guard.ensure(LONG)).as("it goes on").isTrue();
+            assertThat(guard.ensure(LONG)).as("the guard keeps running").isTrue();
             guard.quit(LONG);
         }
     }
@@ -105,7 +107,7 @@ class ServerProcessesTest {
     }
 
     @Test
-    void anImmediateStopNeedsNoProgramsOfPostgres() throws Exception {
+    void anImmediateStopWorksWithoutPostgresExecutables() throws Exception {
         start("postgres");
         Programs none = new Programs(Optional.of(tempDir.resolve("typo")), Map.of());
         try (PgProcess process = new PgProcess(none, data, config.directories().stateDir())) {

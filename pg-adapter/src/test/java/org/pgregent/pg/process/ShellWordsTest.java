@@ -23,7 +23,7 @@ class ShellWordsTest {
     @Test
     void splitsAsAShellWould() {
         SPLIT.forEach(
-                (text, words) -> assertThat(ShellWords.split(text)).as(text).isEqualTo(words));
+                (text, arguments) -> assertThat(ShellWords.split(text)).as(text).isEqualTo(arguments));
     }
 
     @Test

@@ -54,10 +54,10 @@ class UnixSocketTest {
 
     @Test
     void transfersMoreThanTheSocketBufferHolds() throws Exception {
-        byte[] much = new byte[5_000_000];
-        much[4_999_999] = 7;
+        byte[] payload = new byte[5_000_000];
+        payload[4_999_999] = 7;
         CompletableFuture<Void> echo = CompletableFuture.runAsync(() -> {
-            ByteBuffer all = ByteBuffer.allocate(much.length);
+            ByteBuffer all = ByteBuffer.allocate(payload.length);
             try {
                 while (all.hasRemaining()) {
                     other.read(all);
@@ -70,8 +70,8 @@ class UnixSocketTest {
                 throw new java.io.UncheckedIOException(e);
             }
         });
-        socket.getOutputStream().write(much);
-        assertThat(socket.getInputStream().readNBytes(much.length)).isEqualTo(much);
+        socket.getOutputStream().write(payload);
+        assertThat(socket.getInputStream().readNBytes(payload.length)).isEqualTo(payload);
         echo.get(60, TimeUnit.SECONDS);
         other.close();
         assertThat(socket.getInputStream().read()).isEqualTo(-1);

@@ -50,8 +50,8 @@ class ReloadingTlsTest {
         return new TlsFiles(Optional.of(ca.ca()), Optional.of(certificate), Optional.of(key), Optional.empty(), true);
     }
 
-    private static TlsFiles trusting(Path authorities) {
-        return new TlsFiles(Optional.of(authorities), Optional.empty(), Optional.empty(), Optional.empty(), true);
+    private static TlsFiles trusting(Path caFile) {
+        return new TlsFiles(Optional.of(caFile), Optional.empty(), Optional.empty(), Optional.empty(), true);
     }
 
     /** The certificates that the server and the client presented in a handshake. */
@@ -61,7 +61,7 @@ class ReloadingTlsTest {
         try (SSLServerSocket listening = (SSLServerSocket)
                 server.context().getServerSocketFactory().createServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             listening.setNeedClientAuth(clientAuth);
-            CompletableFuture<Optional<X509Certificate>> shown = CompletableFuture.supplyAsync(() -> {
+            CompletableFuture<Optional<X509Certificate>> presented = CompletableFuture.supplyAsync(() -> {
                 try (SSLSocket accepted = (SSLSocket) listening.accept()) {
                     accepted.startHandshake();
                     accepted.getOutputStream().write(1);
@@ -82,7 +82,7 @@ class ReloadingTlsTest {
                 assertThat(socket.getInputStream().read()).isEqualTo(1);
                 return new Seen(
                         (X509Certificate) socket.getSession().getPeerCertificates()[0],
-                        shown.get(30, TimeUnit.SECONDS));
+                        presented.get(30, TimeUnit.SECONDS));
             }
         }
     }
@@ -113,7 +113,7 @@ class ReloadingTlsTest {
                 "genpkey -algorithm ED25519",
                 "genpkey -algorithm RSA-PSS -pkeyopt rsa_keygen_bits:2048"
             })
-    void takesAKeyInEveryForm(String how) throws Exception {
+    void acceptsEveryKeyFormat(String how) throws Exception {
         Path key = how.startsWith("genrsa") ? genrsa(how) : openssl("key.pem", how.split(" "));
         Path certificate = openssl(
                 "cert.pem",
@@ -143,7 +143,7 @@ class ReloadingTlsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"-v2 aes-256-cbc", "-v2 aes-128-cbc -v2prf hmacWithSHA512", "-v1 PBE-SHA1-3DES"})
-    void takesAnEncryptedKeyWithItsPassword(String how) throws Exception {
+    void acceptsAnEncryptedKeyWithItsPassword(String how) throws Exception {
         List<String> arguments = new java.util.ArrayList<>(
                 List.of("pkcs8", "-topk8", "-in", server.key().toString(), "-passout", "pass:geheim"));
         arguments.addAll(List.of(how.split(" ")));
@@ -166,7 +166,7 @@ class ReloadingTlsTest {
     }
 
     @Test
-    void saysWhichFileIsWrongAndWhy() throws Exception {
+    void errorsNameTheFileAndTheCause() throws Exception {
         Path text = Files.writeString(directory.resolve("text.pem"), "no PEM at all");
         Path other = ca.issue("other").key();
         assertThatThrownBy(() -> ReloadingTls.of(trusting(directory.resolve("missing.pem"))))
@@ -191,8 +191,8 @@ class ReloadingTlsTest {
     @Test
     void rejectsUntrustedCasAndWrongHostNames() throws Exception {
         ReloadingTls serving = ReloadingTls.of(identity(server.certificate(), server.key()));
-        TestCertificates stranger = TestCertificates.in(directory.resolve("stranger"));
-        assertThatThrownBy(() -> handshake(ReloadingTls.of(trusting(stranger.ca())), serving, false))
+        TestCertificates untrustedCa = TestCertificates.in(directory.resolve("stranger"));
+        assertThatThrownBy(() -> handshake(ReloadingTls.of(trusting(untrustedCa.ca())), serving, false))
                 .isInstanceOf(SSLException.class);
         Issued elsewhere = ca.issue("elsewhere", "DNS:elsewhere.example");
         ReloadingTls wrongName = ReloadingTls.of(identity(elsewhere.certificate(), elsewhere.key()));
@@ -272,7 +272,7 @@ class ReloadingTlsTest {
     }
 
     @Test
-    void noticesThatFilesWereReplaced() throws Exception {
+    void reloadsReplacedFiles() throws Exception {
         Path certificate = directory.resolve("server.crt");
         Path key = directory.resolve("server.key");
         Path trusted = directory.resolve("trusted.crt");

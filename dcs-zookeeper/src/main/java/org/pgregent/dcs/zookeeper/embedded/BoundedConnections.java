@@ -14,9 +14,7 @@ import org.apache.zookeeper.server.ServerCnxn;
 import org.apache.zookeeper.server.ZooKeeperServer;
 
 /**
- * The client port of an embedded server without TLS; public because ZooKeeper instantiates it by name. It closes
- * unauthenticated connections that announce a large request: ZooKeeper allocates the announced length, up to 1 MB, at
- * once, so a hundred of them would exhaust the agent's heap. With TLS, a client first needs a certificate.
+ * Accepts plaintext client connections, and closes unauthenticated ones that announce a large request. ZooKeeper allocates the announced length (up to 1 MB) at once, so a hundred such connections would exhaust the agent's heap. With TLS, client certificates prevent this. The class is public because ZooKeeper instantiates it by name.
  */
 public final class BoundedConnections extends NIOServerCnxnFactory {
 

@@ -41,7 +41,7 @@ final class DataAwarePeer extends QuorumPeer {
     private static final VarHandle SENDER = field("sid", long.class);
     private static final VarHandle CONTENT = field("buffer", ByteBuffer.class);
 
-    /** New ZooKeeper epochs are the seconds since this instant. They fit into an epoch's 31 bits until 2088. */
+    /** A new ensemble's epoch (leader term) is the number of seconds since this time; 31 bits last until 2088. */
     private static final Instant EPOCH_0 = Instant.parse("2020-01-01T00:00:00Z");
 
     /** Why an empty server does not vote: the IDs of the servers known to have data, and of those not responding. */
@@ -59,7 +59,7 @@ final class DataAwarePeer extends QuorumPeer {
     private boolean allowed;
 
     /**
-     * {@code mayBootstrap} lets this server found a new ensemble if all votes come from servers without data. It must
+     * {@code mayBootstrap} lets this server create a new ensemble if all votes come from servers without data. It must
      * be false if there is any sign of an existing ensemble, because votes can be stale: a reconnecting server resends
      * its last vote, which may date from its first start, when it had no data.
      */
@@ -71,14 +71,14 @@ final class DataAwarePeer extends QuorumPeer {
     /** Creates the election connection manager, which withholds incoming votes while this server has no data. */
     @Override
     public QuorumCnxManager createCnxnManager() {
-        boolean login = settings.peerPassword().isPresent();
+        boolean authenticate = settings.peerPassword().isPresent();
         QuorumAuthServer server;
         QuorumAuthLearner learner;
         try {
-            server = login
+            server = authenticate
                     ? new SaslQuorumAuthServer(true, QuorumJaasConfiguration.SERVER, Set.of())
                     : new NullQuorumAuthServer();
-            learner = login
+            learner = authenticate
                     ? new SaslQuorumAuthLearner(true, quorumServicePrincipal, QuorumJaasConfiguration.LEARNER)
                     : new NullQuorumAuthLearner();
         } catch (SaslException e) {
@@ -94,7 +94,7 @@ final class DataAwarePeer extends QuorumPeer {
                 timeout,
                 getQuorumListenOnAllIPs(),
                 quorumCnxnThreadsSize,
-                login) {
+                authenticate) {
             @Override
             public void addToRecvQueue(Message message) {
                 if (!withholds(message)) {
@@ -112,8 +112,8 @@ final class DataAwarePeer extends QuorumPeer {
             withheld.put((long) SENDER.get(message), message);
             if (mayBootstrap
                     && abstention()
-                            .filter(doubt -> doubt.withData().isEmpty()
-                                    && doubt.unreachable().isEmpty())
+                            .filter(reason -> reason.withData().isEmpty()
+                                    && reason.unreachable().isEmpty())
                             .isPresent()) {
                 enableVoting();
             }
@@ -145,18 +145,20 @@ final class DataAwarePeer extends QuorumPeer {
                     withData.add(server);
                 }
             });
-            Set<Long> silent = new TreeSet<>();
-            Set<Long> full = new TreeSet<>();
+            Set<Long> unreachable = new TreeSet<>();
+            Set<Long> reachableWithData = new TreeSet<>();
             for (long server : voters.getVotingMembers().keySet()) {
-                boolean answers = withheld.containsKey(server)
+                boolean reachable = withheld.containsKey(server)
                         && (server == getMyId() || getQuorumCnxManager().connectedToPeer(server));
-                if (!answers) {
-                    silent.add(server);
+                if (!reachable) {
+                    unreachable.add(server);
                 } else if (withData.contains(server)) {
-                    full.add(server);
+                    reachableWithData.add(server);
                 }
             }
-            return voters.containsQuorum(full) ? Optional.empty() : Optional.of(new Abstention(withData, silent));
+            return voters.containsQuorum(reachableWithData)
+                    ? Optional.empty()
+                    : Optional.of(new Abstention(withData, unreachable));
         }
     }
 

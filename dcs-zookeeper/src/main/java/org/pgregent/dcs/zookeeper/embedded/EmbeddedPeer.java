@@ -102,9 +102,10 @@ final class EmbeddedPeer {
 
     /**
      * Starts the server without waiting for a quorum. It uses {@code view} as the ensemble's server list until it
-     * learns a newer one. With {@code mayFound}, it may bootstrap a new ensemble if no member has data.
+     * learns a newer one. With {@code mayBootstrap}, it may bootstrap a new ensemble if no member has data.
      */
-    static EmbeddedPeer start(EmbeddedSettings settings, QuorumView view, boolean mayFound, Optional<ZooKeeperTls> tls)
+    static EmbeddedPeer start(
+            EmbeddedSettings settings, QuorumView view, boolean mayBootstrap, Optional<ZooKeeperTls> tls)
             throws IOException {
         prepareJvm(settings);
         if (tls.isPresent()) {
@@ -120,7 +121,7 @@ final class EmbeddedPeer {
         }
         // Check that the directories are usable: ZooKeeper binds its port first and leaks it if they are not.
         new FileTxnSnapLog(config.getDataLogDir(), config.getDataDir()).close();
-        EmbeddedPeer peer = new EmbeddedPeer(settings, config, mayFound);
+        EmbeddedPeer peer = new EmbeddedPeer(settings, config, mayBootstrap);
         if (!RUNNING.compareAndSet(null, peer)) {
             throw new IllegalStateException("another ZooKeeper server is already running in this process");
         }
@@ -168,9 +169,9 @@ final class EmbeddedPeer {
         }
     }
 
-    private void recordFailure(String why) {
+    private void recordFailure(String reason) {
         if (!closing) {
-            failure.compareAndSet(null, why);
+            failure.compareAndSet(null, reason);
         }
     }
 
@@ -208,7 +209,7 @@ final class EmbeddedPeer {
         closing = true;
         cleanup.shutdown();
         thread.interrupt();
-        long end = System.nanoTime() + SHUTDOWN_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + SHUTDOWN_TIMEOUT.toNanos();
         // Repeat the shutdown, because a server that is still starting may bind its ports after the first call.
         do {
             QuorumPeer peer = main.peer;
@@ -217,7 +218,7 @@ final class EmbeddedPeer {
                 peer.join(JOIN_TIMEOUT.toMillis());
             }
             thread.join(JOIN_TIMEOUT.toMillis());
-        } while (thread.isAlive() && System.nanoTime() - end < 0);
+        } while (thread.isAlive() && System.nanoTime() - deadline < 0);
         if (thread.isAlive()) {
             LOG.warn(
                     "The embedded ZooKeeper server did not stop within {} s; its ports may still be in use",

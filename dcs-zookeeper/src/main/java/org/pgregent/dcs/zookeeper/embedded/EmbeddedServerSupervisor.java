@@ -17,9 +17,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a
- * port conflict, a full disk or a thread's death, a server often hangs instead of exiting. So it is also restarted if
- * its client port does not respond, or if it does not serve although a majority of the servers does.
+ * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its client port does not respond, or if it stays out of a quorum that the other servers have formed.
  */
 public final class EmbeddedServerSupervisor {
 
@@ -63,9 +61,9 @@ public final class EmbeddedServerSupervisor {
 
     /** Starts the supervisor thread. Does not wait for the server, which may need a long time to reach a quorum. */
     public static EmbeddedServerSupervisor start(EmbeddedSettings settings) {
-        EmbeddedServerSupervisor watch = new EmbeddedServerSupervisor(settings);
-        watch.thread.start();
-        return watch;
+        EmbeddedServerSupervisor supervisor = new EmbeddedServerSupervisor(settings);
+        supervisor.thread.start();
+        return supervisor;
     }
 
     private void run() {
@@ -98,8 +96,8 @@ public final class EmbeddedServerSupervisor {
             return;
         }
         refreshTls();
-        Optional<String> wrong = detectFailure();
-        if (wrong.isEmpty()) {
+        Optional<String> failure = detectFailure();
+        if (failure.isEmpty()) {
             considerVote();
             reconcile();
             return;
@@ -107,7 +105,7 @@ public final class EmbeddedServerSupervisor {
         lastStartFailed = true;
         Optional<String> damage = peer.damage();
         if (damage.isEmpty()) {
-            LOG.warn("Embedded ZooKeeper server {} has failed: {}; restarting it", settings.id(), wrong.get());
+            LOG.warn("Embedded ZooKeeper server {} has failed: {}; restarting it", settings.id(), failure.get());
         }
         peer.close();
         peer = null;
@@ -200,14 +198,14 @@ public final class EmbeddedServerSupervisor {
         }
     }
 
-    /** Lets a server without data vote if an operator created {@code vote-without-data}; else logs why it waits. */
+    /** Lets an empty server vote if an operator created the file {@code vote-without-data}, or logs why it waits. */
     private void considerVote() {
         Optional<DataAwarePeer.Abstention> now = peer.abstention();
         boolean sameAsBefore = now.equals(abstention);
         abstention = now;
-        // Delete vote-without-data even if the server already serves, so that it cannot apply to a later data loss.
+        // Delete the vote-without-data file even if it is not needed now, or it would apply to a later data loss.
         if ((serving || now.isPresent()) && consumeVoteOverride()) {
-            now.ifPresent(given -> {
+            now.ifPresent(current -> {
                 LOG.warn(
                         "Embedded ZooKeeper server {} now votes although it has no data, because an operator created {}",
                         settings.id(),
@@ -224,22 +222,22 @@ public final class EmbeddedServerSupervisor {
         }
     }
 
-    private void logAbstention(DataAwarePeer.Abstention given) {
-        if (given.withData().isEmpty()) {
+    private void logAbstention(DataAwarePeer.Abstention current) {
+        if (current.withData().isEmpty()) {
             LOG.info(
                     "Embedded ZooKeeper server {} has no data and is waiting for the other servers: start servers {}; only if they are permanently lost, run: touch {}",
                     settings.id(),
-                    given.unreachable(),
+                    current.unreachable(),
                     files.voteOverrideFile());
             return;
         }
         LOG.warn(
                 "Embedded ZooKeeper server {} has no data and does not vote: servers {} have data, but are not a majority; {}, run: touch {}",
                 settings.id(),
-                given.withData(),
-                given.unreachable().isEmpty()
+                current.withData(),
+                current.unreachable().isEmpty()
                         ? "to continue with their data"
-                        : "start servers " + given.unreachable() + "; only if their data is permanently lost",
+                        : "start servers " + current.unreachable() + "; only if their data is permanently lost",
                 files.voteOverrideFile());
     }
 
@@ -283,9 +281,9 @@ public final class EmbeddedServerSupervisor {
     }
 
     private Optional<String> detectFailure() {
-        Optional<String> death = peer.failure();
-        if (death.isPresent()) {
-            return death;
+        Optional<String> fatalError = peer.failure();
+        if (fatalError.isPresent()) {
+            return fatalError;
         }
         long now = System.nanoTime();
         ServerStatus status = ServerStatus.of(settings.own().client(), tls, PROBE_TIMEOUT);

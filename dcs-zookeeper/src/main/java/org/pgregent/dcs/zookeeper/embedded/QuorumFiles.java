@@ -58,8 +58,7 @@ final class QuorumFiles {
     }
 
     /**
-     * Removes files that could keep a server without data from ever joining: an accepted epoch above the leader's, or
-     * the remains of an incomplete synchronization. This is safe because the server has acknowledged none of that data.
+     * Removes the files of an interrupted first synchronization with the ZooKeeper leader, which could keep this server from ever joining. This is safe because the server has not acknowledged any of that data.
      */
     void discardIncompleteSync() throws IOException {
         Path versions = data.resolve("version-2");
@@ -68,7 +67,7 @@ final class QuorumFiles {
         }
         Files.deleteIfExists(versions.resolve(QuorumPeer.ACCEPTED_EPOCH_FILENAME));
         try (Stream<Path> all = Files.list(versions)) {
-            for (Path copy : all.filter(QuorumFiles::isOfAnEpoch).toList()) {
+            for (Path copy : all.filter(QuorumFiles::hasNonZeroEpoch).toList()) {
                 // Move the file instead of deleting it, because it may be a snapshot that an operator has restored.
                 Path aside = configDir.resolve("unused-" + copy.getFileName());
                 Files.move(copy, aside, StandardCopyOption.REPLACE_EXISTING);
@@ -99,7 +98,7 @@ final class QuorumFiles {
         return name;
     }
 
-    private static boolean isOfAnEpoch(Path file) {
+    private static boolean hasNonZeroEpoch(Path file) {
         return Stream.of("snapshot", "log")
                 .anyMatch(kind -> Util.getZxidFromName(file.getFileName().toString(), kind) >> 32 > 0);
     }
@@ -110,15 +109,15 @@ final class QuorumFiles {
     }
 
     /** Writes ZooKeeper's static and dynamic configuration files, and returns the path of the static file. */
-    Path write(Properties fixed, QuorumView view) throws IOException {
+    Path write(Properties staticProperties, QuorumView view) throws IOException {
         for (Path old : versioned().stream().skip(KEPT).toList()) {
             Files.delete(old);
         }
-        boolean agreed = view.version() > 0;
-        Path dynamic = configDir.resolve(agreed ? DYNAMIC + "." + Long.toHexString(view.version()) : DYNAMIC);
+        boolean committed = view.version() > 0;
+        Path dynamic = configDir.resolve(committed ? DYNAMIC + "." + Long.toHexString(view.version()) : DYNAMIC);
         replace(dynamic, view.fileText());
         Properties all = new Properties();
-        all.putAll(fixed);
+        all.putAll(staticProperties);
         all.setProperty("dynamicConfigFile", dynamic.toString());
         StringWriter text = new StringWriter();
         all.store(text, null);

@@ -113,9 +113,10 @@ final class QuorumMembership {
         try (QuorumClient client = QuorumClient.connect(settings, tls, serving, REQUEST_TIMEOUT)) {
             QuorumView running = client.view();
             if (running.contains(settings.id())) {
-                boolean older = stored.map(view -> view.contains(settings.id()) && view.version() >= running.version())
+                boolean storedIsCurrent = stored.map(
+                                view -> view.contains(settings.id()) && view.version() >= running.version())
                         .orElse(false);
-                return StartDecision.with(older ? stored.get() : uncommitted(running));
+                return StartDecision.with(storedIsCurrent ? stored.get() : uncommitted(running));
             }
             Optional<WantedServers> wanted = client.wanted();
             if (!wanted.map(this::mayJoin).orElse(false)) {
@@ -140,9 +141,7 @@ final class QuorumMembership {
     }
 
     /**
-     * Returns whether this server may join the running ensemble. It may only after an existing server has been
-     * configured with the same server list and has published that list in ZooKeeper. Otherwise an existing server that
-     * still lists only itself could lose its disk and bootstrap a second ensemble, which would allow two primaries.
+     * Returns whether this server may join the running ensemble: an existing server must already have published the same server list in ZooKeeper. Without this rule, the first server's configuration could still list only itself. After losing its disk, that server would bootstrap a second ensemble, which would allow two primaries.
      */
     private boolean mayJoin(WantedServers wanted) {
         return configured.ids().contains(settings.id()) && configured.isSameAs(wanted);
@@ -190,8 +189,9 @@ final class QuorumMembership {
 
     /** Logs transient and repeated errors only at debug level, because the next check retries. */
     private void logFailure(Exception e) {
-        boolean usual = e instanceof IOException || e instanceof KeeperException k && TRANSIENT.contains(k.code());
-        if (usual || String.valueOf(e.getMessage()).equals(lastError)) {
+        boolean isTransient =
+                e instanceof IOException || e instanceof KeeperException k && TRANSIENT.contains(k.code());
+        if (isTransient || String.valueOf(e.getMessage()).equals(lastError)) {
             LOG.debug("Could not check or change the ZooKeeper quorum's server list; retrying", e);
             return;
         }

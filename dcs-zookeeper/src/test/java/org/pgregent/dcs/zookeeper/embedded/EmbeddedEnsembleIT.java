@@ -117,8 +117,8 @@ class EmbeddedEnsembleIT {
         try (Ensemble ensemble = started(3, Optional.empty());
                 Dcs dcs = ensemble.connect("n1", TTL)) {
             Map<String, String> acknowledged = new ConcurrentHashMap<>();
-            AtomicBoolean end = new AtomicBoolean();
-            Thread writer = new Thread(() -> write(dcs, acknowledged, end));
+            AtomicBoolean stop = new AtomicBoolean();
+            Thread writer = new Thread(() -> write(dcs, acknowledged, stop));
             writer.start();
             try {
                 for (int round = 0; round < 6; round++) {
@@ -134,9 +134,9 @@ class EmbeddedEnsembleIT {
                     ensemble.awaitAllServing();
                 }
                 int before = acknowledged.size();
-                Ensemble.await("writes after it all", () -> acknowledged.size() > before);
+                Ensemble.await("a write after the last restart", () -> acknowledged.size() > before);
             } finally {
-                end.set(true);
+                stop.set(true);
                 writer.join();
             }
             DcsSnapshot kept = dcs.readAll("/it/kept", Duration.ofSeconds(20));
@@ -146,8 +146,8 @@ class EmbeddedEnsembleIT {
         }
     }
 
-    private static void write(Dcs dcs, Map<String, String> acknowledged, AtomicBoolean end) {
-        for (int i = 0; !end.get(); i++) {
+    private static void write(Dcs dcs, Map<String, String> acknowledged, AtomicBoolean stop) {
+        for (int i = 0; !stop.get(); i++) {
             String key = "/it/kept/k" + i;
             try {
                 if (put(dcs, key, "v" + i).written()) {
@@ -172,7 +172,8 @@ class EmbeddedEnsembleIT {
                     socket.bind(new InetSocketAddress(taken.host(), taken.port()));
                     ensemble.startAll();
                     ensemble.awaitServing(2, 3);
-                    Ensemble.await("the log tells why", () -> ensemble.log(1).contains("; restarting it"));
+                    Ensemble.await(
+                            "the restart is logged", () -> ensemble.log(1).contains("; restarting it"));
                     assertThat(ensemble.status(1)).isNotEqualTo(ServerStatus.SERVING);
                 }
                 ensemble.awaitServing(1);
@@ -345,12 +346,12 @@ class EmbeddedEnsembleIT {
                                         "id", 1,
                                         "data_dir",
                                                 addresses
-                                                        .folder()
+                                                        .workDirectory()
                                                         .resolve("data")
                                                         .toString(),
                                         "log_dir",
                                                 addresses
-                                                        .folder()
+                                                        .workDirectory()
                                                         .resolve("log")
                                                         .toString(),
                                         "secret", Ensemble.SECRET,

@@ -14,21 +14,21 @@ import org.junit.jupiter.api.io.TempDir;
 class EmbeddedPeerTest {
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private EmbeddedSettings settings() throws Exception {
         Map<String, Object> embedded = Map.of(
                 "id", 1,
-                "data_dir", folder.resolve("data").toString(),
-                "log_dir", folder.resolve("log").toString(),
+                "data_dir", directory.resolve("data").toString(),
+                "log_dir", directory.resolve("log").toString(),
                 "servers", Map.of(1, "127.0.0.1:1:2:3"));
         return EmbeddedSettings.parse("zookeeper", Map.of("embedded", embedded)).orElseThrow();
     }
 
     @Test
     void myidIsWrittenOnlyIfItIsMissingOrEmpty() throws Exception {
-        Path myid =
-                Files.createFile(Files.createDirectories(folder.resolve("data")).resolve("myid"));
+        Path myid = Files.createFile(
+                Files.createDirectories(directory.resolve("data")).resolve("myid"));
         EmbeddedPeer.prepareDirectories(settings());
         assertThat(myid).hasContent("1");
 
@@ -41,7 +41,8 @@ class EmbeddedPeerTest {
     @Test
     void aLostLogDirIsNotReplacedByAnEmptyOne() throws Exception {
         EmbeddedPeer.prepareDirectories(settings());
-        Path epoch = Files.createDirectories(folder.resolve("data/version-2")).resolve("currentEpoch");
+        Path epoch =
+                Files.createDirectories(directory.resolve("data/version-2")).resolve("currentEpoch");
         // Epoch 0 means that the server has never joined a quorum, so a missing transaction log is not an error.
         Files.writeString(epoch, "0");
         EmbeddedPeer.prepareDirectories(settings());
@@ -51,7 +52,7 @@ class EmbeddedPeerTest {
                 .isInstanceOf(IOException.class)
                 .hasMessageContaining("empty data_dir too");
 
-        Files.createDirectories(folder.resolve("log/version-2"));
+        Files.createDirectories(directory.resolve("log/version-2"));
         EmbeddedPeer.prepareDirectories(settings());
     }
 }

@@ -39,14 +39,14 @@ class EmbeddedTlsIT {
     private static final Duration FAILING_CALL = Duration.ofSeconds(5);
 
     @TempDir
-    private Path folder;
+    private Path directory;
 
     private Dcs connect(Ensemble ensemble, Map<String, Object> more) throws Exception {
         Map<String, Object> section = new java.util.TreeMap<>(more);
         section.put("hosts", ensemble.client(1).toString());
         section.put("tick_time", 500);
         return new ZooKeeperProvider()
-                .connect(new DcsConfig("zookeeper", section, "n1", Files.createTempDirectory(folder, "state"), TTL));
+                .connect(new DcsConfig("zookeeper", section, "n1", Files.createTempDirectory(directory, "state"), TTL));
     }
 
     @Test
@@ -54,16 +54,16 @@ class EmbeddedTlsIT {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET)).withTls()) {
             ensemble.startAll();
             ensemble.awaitAllServing();
-            TestCertificates strangers = TestCertificates.in(folder.resolve("strangers"));
-            TestCertificates.Issued stranger = strangers.issue("stranger", "IP:127.0.0.1");
-            Map<String, Object> withAnother = Map.of(
+            TestCertificates untrustedCa = TestCertificates.in(directory.resolve("strangers"));
+            TestCertificates.Issued stranger = untrustedCa.issue("stranger", "IP:127.0.0.1");
+            Map<String, Object> untrustedSettings = Map.of(
                     "use_ssl", true,
                     "cacert", ensemble.ca().ca().toString(),
                     "cert", stranger.certificate().toString(),
                     "key", stranger.key().toString());
             try (Dcs dcs = ensemble.connect("n1", TTL);
                     Dcs plain = connect(ensemble, Map.of());
-                    Dcs foreign = connect(ensemble, withAnother)) {
+                    Dcs foreign = connect(ensemble, untrustedSettings)) {
                 Lease lease = dcs.grant(TTL, Ensemble.WAIT_TIMEOUT);
                 assertThat(dcs.put("/it/a", new byte[1], Expect.absent(), Optional.of(lease), CALL)
                                 .written())
@@ -133,14 +133,14 @@ class EmbeddedTlsIT {
                     Dcs dcs = ensemble.connect("n2", TTL, 4)) {
                 assertThatThrownBy(() -> plain.readAll("/it", FAILING_CALL)).isInstanceOf(DcsException.class);
                 Ensemble.await(
-                        "what was written before",
+                        "the key written before TLS was enabled is readable",
                         () -> dcs.readAll("/it", CALL).get("/it/a").isPresent());
             }
             ensemble.configure(1, 3, 1, 3, 4);
             ensemble.kill(1);
             ensemble.start(1);
             ensemble.awaitQuorum(1, 3, 4);
-            Ensemble.await("server 2 has ended", () -> ensemble.log(2).contains("was removed from the quorum"));
+            Ensemble.await("server 2 logs its removal", () -> ensemble.log(2).contains("was removed from the quorum"));
             ensemble.kill(2);
             ensemble.kill(4);
             ensemble.start(4);
@@ -157,8 +157,8 @@ class EmbeddedTlsIT {
             ensemble.startAll();
             ensemble.awaitQuorum(1, 2, 3);
             ensemble.kill(3);
-            TestCertificates strangers = TestCertificates.in(folder.resolve("strangers"));
-            ensemble.setCertificate(3, strangers.issue("stranger", "IP:127.0.0.1"));
+            TestCertificates untrustedCa = TestCertificates.in(directory.resolve("strangers"));
+            ensemble.setCertificate(3, untrustedCa.issue("stranger", "IP:127.0.0.1"));
             ensemble.start(3);
             ensemble.awaitServing(1, 2);
             for (int i = 0; i < 50; i++) {

@@ -33,7 +33,7 @@ import org.pgregent.dcs.spi.SettingsReader;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.TlsSettings;
 import org.pgregent.dcs.zookeeper.ZooKeeperDcs;
@@ -49,7 +49,7 @@ public final class Ensemble implements AutoCloseable {
     public static final String SECRET = "a secret for tests only";
     public static final Duration WAIT_TIMEOUT = Duration.ofSeconds(90);
 
-    private final Path folder;
+    private final Path directory;
     private final Optional<String> secret;
     private final List<String> servers;
     private final Map<Integer, Map<String, String>> lists = new HashMap<>();
@@ -59,7 +59,7 @@ public final class Ensemble implements AutoCloseable {
     private final Map<Integer, Process> processes = new HashMap<>();
 
     public Ensemble(int size, Optional<String> secret) throws IOException {
-        this.folder = Files.createTempDirectory("pgregent-zk");
+        this.directory = Files.createTempDirectory("pgregent-zk");
         this.secret = secret;
         this.servers = new ArrayList<>(addresses(size));
     }
@@ -75,9 +75,9 @@ public final class Ensemble implements AutoCloseable {
 
     /** Enables TLS for servers and clients, with one certificate per server. Call this before starting the servers. */
     public Ensemble withTls() throws IOException, DcsException {
-        ca = Optional.of(TestCertificates.in(folder.resolve("tls")));
+        ca = Optional.of(TestCertificates.in(directory.resolve("tls")));
         SettingsReader in = new SettingsReader("zookeeper", tls("client"), Map.of("verify", true));
-        clientTls = Optional.of(new ZooKeeperTls(in.check(TlsSettings.parse(in)).orElseThrow(), folder, "client"));
+        clientTls = Optional.of(new ZooKeeperTls(in.check(TlsSettings.parse(in)).orElseThrow(), directory, "client"));
         return this;
     }
 
@@ -116,8 +116,8 @@ public final class Ensemble implements AutoCloseable {
         return EmbeddedSettings.Server.parse(servers.get(id - 1)).client();
     }
 
-    public Path folder() {
-        return folder;
+    public Path workDirectory() {
+        return directory;
     }
 
     public void startAll() throws IOException {
@@ -146,7 +146,7 @@ public final class Ensemble implements AutoCloseable {
                 new ProcessBuilder(command)
                         .redirectErrorStream(true)
                         .redirectOutput(ProcessBuilder.Redirect.appendTo(
-                                folder.resolve("peer" + id + ".log").toFile()))
+                                directory.resolve("peer" + id + ".log").toFile()))
                         .start());
     }
 
@@ -156,13 +156,13 @@ public final class Ensemble implements AutoCloseable {
         }
         Properties properties = new Properties();
         properties.setProperty("id", Integer.toString(id));
-        properties.setProperty("data_dir", folder.resolve("peer" + id).toString());
+        properties.setProperty("data_dir", directory.resolve("peer" + id).toString());
         if (!ownSecret.equals("-")) {
             properties.setProperty("secret", ownSecret);
         }
         properties.putAll(lists.get(id));
         properties.putAll(tls("peer" + id));
-        Path file = folder.resolve("peer" + id + ".conf");
+        Path file = directory.resolve("peer" + id + ".conf");
         try (Writer writer = Files.newBufferedWriter(file)) {
             properties.store(writer, null);
         }
@@ -214,7 +214,7 @@ public final class Ensemble implements AutoCloseable {
     }
 
     String log(int id) throws IOException {
-        return Files.readString(folder.resolve("peer" + id + ".log"));
+        return Files.readString(directory.resolve("peer" + id + ".log"));
     }
 
     long pid(int id) {
@@ -237,7 +237,7 @@ public final class Ensemble implements AutoCloseable {
     public void signal(String name, int id) throws IOException, InterruptedException {
         Process kill = new ProcessBuilder("kill", "-" + name, Long.toString(pid(id))).start();
         if (kill.waitFor() != 0) {
-            throw new IOException("no signal " + name + " to server " + id);
+            throw new IOException("could not send signal " + name + " to server " + id);
         }
         if (name.equals("STOP")) {
             ServerProcess.awaitStopped(pid(id));
@@ -269,7 +269,7 @@ public final class Ensemble implements AutoCloseable {
     /** Returns the IDs of the voting servers, as reported by server {@code id}. */
     Set<Integer> quorum(int id) throws DcsException, IOException, InterruptedException {
         Map<String, Object> embedded = new HashMap<>(
-                Map.of("id", id, "data_dir", folder.toString(), "servers", Map.of(id, servers.get(id - 1))));
+                Map.of("id", id, "data_dir", directory.toString(), "servers", Map.of(id, servers.get(id - 1))));
         secret.ifPresent(text -> embedded.put("secret", text));
         EmbeddedSettings settings = EmbeddedSettings.parse("zookeeper", Map.of("embedded", embedded))
                 .orElseThrow();
@@ -285,7 +285,7 @@ public final class Ensemble implements AutoCloseable {
     void awaitQuorum(Integer... ids) throws InterruptedException {
         for (int id : ids) {
             awaitServing(id);
-            await("server " + id + " counts the quorum " + List.of(ids), () -> quorum(id)
+            await("server " + id + " reports the voters " + List.of(ids), () -> quorum(id)
                     .equals(Set.of(ids)));
         }
     }
@@ -295,9 +295,9 @@ public final class Ensemble implements AutoCloseable {
     }
 
     public static void await(String what, Condition condition) throws InterruptedException {
-        long end = System.nanoTime() + WAIT_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + WAIT_TIMEOUT.toNanos();
         Exception last = null;
-        while (System.nanoTime() - end < 0) {
+        while (System.nanoTime() - deadline < 0) {
             try {
                 if (condition.holds()) {
                     return;
@@ -307,7 +307,7 @@ public final class Ensemble implements AutoCloseable {
             }
             TimeUnit.MILLISECONDS.sleep(20);
         }
-        throw new WaitRanOut("not within " + WAIT_TIMEOUT + ": " + what, last);
+        throw new WaitTimedOut("not within " + WAIT_TIMEOUT + ": " + what, last);
     }
 
     /** Connects to the servers with the given IDs, or to all servers if no IDs are given. */
@@ -329,7 +329,7 @@ public final class Ensemble implements AutoCloseable {
         for (int id = 1; id <= servers.size(); id++) {
             all.put(id, servers.get(id - 1));
         }
-        Map<String, Object> embedded = new HashMap<>(Map.of("id", 1, "data_dir", folder.toString(), "servers", all));
+        Map<String, Object> embedded = new HashMap<>(Map.of("id", 1, "data_dir", directory.toString(), "servers", all));
         secret.ifPresent(text -> embedded.put("secret", text));
         Map<String, Object> section = Map.of("embedded", embedded);
         ZooKeeperSettings parsed =
@@ -346,7 +346,7 @@ public final class Ensemble implements AutoCloseable {
     }
 
     Path stateDir(String node) throws IOException {
-        return Files.createDirectories(folder.resolve("state-" + node));
+        return Files.createDirectories(directory.resolve("state-" + node));
     }
 
     /** Connects a client that does not have the ensemble's shared secret. */
@@ -362,7 +362,7 @@ public final class Ensemble implements AutoCloseable {
 
     /** Simulates a disk loss by deleting the {@code data_dir} of a stopped server. */
     void loseDisk(int id) throws IOException {
-        delete(folder.resolve("peer" + id));
+        delete(directory.resolve("peer" + id));
     }
 
     @Override
@@ -372,11 +372,11 @@ public final class Ensemble implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        delete(folder);
+        delete(directory);
     }
 
-    private static void delete(Path folder) throws IOException {
-        try (Stream<Path> all = Files.walk(folder)) {
+    private static void delete(Path directory) throws IOException {
+        try (Stream<Path> all = Files.walk(directory)) {
             all.sorted(Comparator.reverseOrder()).forEach(path -> {
                 try {
                     Files.delete(path);

@@ -54,7 +54,7 @@ class LostDiskIT {
 
     private static Optional<Path> logWith(String key, Ensemble ensemble, int server) throws IOException {
         try (DirectoryStream<Path> logs =
-                Files.newDirectoryStream(ensemble.folder().resolve("peer" + server + "/version-2"), "log.*")) {
+                Files.newDirectoryStream(ensemble.workDirectory().resolve("peer" + server + "/version-2"), "log.*")) {
             for (Path log : logs) {
                 if (Files.readString(log, StandardCharsets.ISO_8859_1).contains(key)) {
                     return Optional.of(log);
@@ -95,7 +95,7 @@ class LostDiskIT {
 
     private static void awaitLog(Ensemble ensemble, int server, String text, int times) throws InterruptedException {
         Ensemble.await(
-                "server " + server + " says \"" + text + "\"",
+                "server " + server + " logs \"" + text + "\"",
                 () -> ensemble.log(server).split(Pattern.quote(text), -1).length > times);
     }
 
@@ -151,7 +151,8 @@ class LostDiskIT {
             ensemble.awaitServing(2, 3);
             assertThat(has(ensemble, "/it/of-all", 3)).isTrue();
             assertThat(has(ensemble, "/it/of-1-and-3", 3)).isFalse();
-            assertThat(ensemble.folder().resolve("peer3/vote-without-data")).doesNotExist();
+            assertThat(ensemble.workDirectory().resolve("peer3/vote-without-data"))
+                    .doesNotExist();
         }
     }
 
@@ -225,7 +226,7 @@ class LostDiskIT {
             write(ensemble, "/it/of-1-and-3", 1, 3);
             ensemble.killAll();
             tearRecordOf("/it/of-1-and-3", ensemble, 3);
-            Path directory = ensemble.folder().resolve("peer3");
+            Path directory = ensemble.workDirectory().resolve("peer3");
 
             ensemble.start(2);
             ensemble.start(3);
@@ -277,7 +278,7 @@ class LostDiskIT {
             ensemble.awaitQuorum(1, 2, 3);
             write(ensemble, "/it/a", 1, 2);
             ensemble.kill(1);
-            Path data = ensemble.folder().resolve("peer1/version-2");
+            Path data = ensemble.workDirectory().resolve("peer1/version-2");
             List<Path> logs;
             try (Stream<Path> files = Files.list(data)) {
                 logs = files.filter(file -> file.getFileName().toString().startsWith("log."))

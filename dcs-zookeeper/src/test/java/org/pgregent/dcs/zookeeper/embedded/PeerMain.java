@@ -38,13 +38,13 @@ final class PeerMain {
             }
         }
         embedded.put("servers", servers);
-        EmbeddedServerSupervisor watch =
+        EmbeddedServerSupervisor supervisor =
                 EmbeddedServerSupervisor.start(EmbeddedSettings.parse("zookeeper", Map.of("embedded", embedded))
                         .orElseThrow());
         while (System.in.read() >= 0) {
             // Discard the input and wait for EOF.
         }
-        watch.close();
+        supervisor.close();
         System.exit(0);
     }
 }

@@ -22,30 +22,36 @@ class QuorumClientTest {
 
     @Test
     void leaksNoThreadWhenInterruptedWhileConnecting() throws Exception {
-        int nobody = FreePorts.take();
+        int closedPort = FreePorts.take();
         EmbeddedSettings settings = EmbeddedSettings.parse(
                         "zookeeper",
                         Map.of(
                                 "embedded",
-                                Map.of("id", 1, "data_dir", "/data", "servers", Map.of(1, "127.0.0.1:1:2:" + nobody))))
+                                Map.of(
+                                        "id",
+                                        1,
+                                        "data_dir",
+                                        "/data",
+                                        "servers",
+                                        Map.of(1, "127.0.0.1:1:2:" + closedPort))))
                 .orElseThrow();
         CompletableFuture<Exception> outcome = new CompletableFuture<>();
         Thread connecting = new Thread(() -> {
             try {
                 QuorumClient.connect(settings, Optional.empty(), settings.clientHosts(), Duration.ofMinutes(10))
                         .close();
-                outcome.completeExceptionally(new AssertionError("connected to nobody"));
+                outcome.completeExceptionally(new AssertionError("connected although the port is closed"));
             } catch (Exception e) {
                 outcome.complete(e);
             }
         });
         connecting.start();
-        while (!isTrying(nobody)) {
+        while (!isTrying(closedPort)) {
             TimeUnit.MILLISECONDS.sleep(10);
         }
         connecting.interrupt();
         assertThat(outcome.get(50, TimeUnit.SECONDS)).isInstanceOf(InterruptedException.class);
-        while (isTrying(nobody)) {
+        while (isTrying(closedPort)) {
             TimeUnit.MILLISECONDS.sleep(10);
         }
     }

@@ -94,9 +94,9 @@ class QuorumReconfigurationIT {
                     restart(ensemble, id);
                 }
                 ensemble.awaitQuorum(1, 2, 5);
-                Ensemble.await("server 3 knows that it was removed", () -> ensemble.log(3)
-                        .contains("was removed from the quorum"));
-                Ensemble.await("server 3 has ended", () -> ensemble.status(3) == ServerStatus.SILENT);
+                Ensemble.await(
+                        "server 3 logs its removal", () -> ensemble.log(3).contains("was removed from the quorum"));
+                Ensemble.await("server 3 has stopped", () -> ensemble.status(3) == ServerStatus.SILENT);
 
                 ensemble.killAll();
                 ensemble.startAll();
@@ -116,9 +116,9 @@ class QuorumReconfigurationIT {
 
     private static void assertDoesNotRejoin(Ensemble ensemble, int removed, String logPattern) throws Exception {
         try {
-            Ensemble.await("server " + removed + " stays out", () -> ensemble.log(removed)
+            Ensemble.await("server " + removed + " does not rejoin", () -> ensemble.log(removed)
                     .matches("(?s).*(" + logPattern + ").*"));
-            Ensemble.await("server " + removed + " has ended", () -> ensemble.status(removed) == ServerStatus.SILENT);
+            Ensemble.await("server " + removed + " has stopped", () -> ensemble.status(removed) == ServerStatus.SILENT);
         } catch (AssertionError e) {
             throw new AssertionError(e.getMessage() + "; its log:\n" + ensemble.log(removed), e);
         }
@@ -155,7 +155,7 @@ class QuorumReconfigurationIT {
                 ensemble.awaitQuorum(1);
                 for (int id = 2; id <= 3; id++) {
                     int waiting = id;
-                    Ensemble.await("server " + id + " is told why", () -> ensemble.log(waiting)
+                    Ensemble.await("server " + id + " logs why it cannot join", () -> ensemble.log(waiting)
                             .contains("on a node that is in the quorum"));
                 }
                 ensemble.awaitQuorum(1);
@@ -201,13 +201,16 @@ class QuorumReconfigurationIT {
             add(ensemble, 2, 1, 2, 3, 4);
             ensemble.configure(1, 1, 1, 2, 3);
             restart(ensemble, 1);
-            Ensemble.await("the old list is noticed", () -> ensemble.log(1).contains("is older than the quorum's"));
+            Ensemble.await(
+                    "the outdated server list is logged", () -> ensemble.log(1).contains("is older than the quorum's"));
             ensemble.configure(2, 2, 1, 2, 3);
             restart(ensemble, 2);
-            Ensemble.await("the contradiction is noticed", () -> ensemble.log(2).contains("raise servers_version"));
+            Ensemble.await("the conflicting server list is logged", () -> ensemble.log(2)
+                    .contains("raise servers_version"));
             ensemble.configure(3, 9, 3);
             restart(ensemble, 3);
-            Ensemble.await("the leap is noticed", () -> ensemble.log(3).contains("change one at a time"));
+            Ensemble.await("the change of several servers at once is rejected", () -> ensemble.log(3)
+                    .contains("change one at a time"));
             ensemble.awaitQuorum(1, 2, 3, 4);
         }
     }
@@ -230,7 +233,8 @@ class QuorumReconfigurationIT {
                 }
                 ensemble.kill(2);
                 try (Dcs last = ensemble.connect("n2", TTL, 3)) {
-                    Ensemble.await("the data is there again", () -> keys(last).contains("/it/a"));
+                    Ensemble.await(
+                            "the data is resynchronized", () -> keys(last).contains("/it/a"));
                 }
             }
         }

@@ -50,12 +50,12 @@ class QuorumViewTest {
      * ZooKeeper would open that port as plaintext instead of TLS.
      */
     @Test
-    void withTlsNoServerHasAClientPort(@TempDir Path folder) throws Exception {
-        TestCertificates authority = TestCertificates.in(folder);
-        TestCertificates.Issued own = authority.issue("n1", "IP:127.0.0.1");
+    void withTlsNoServerHasAClientPort(@TempDir Path directory) throws Exception {
+        TestCertificates ca = TestCertificates.in(directory);
+        TestCertificates.Issued own = ca.issue("n1", "IP:127.0.0.1");
         QuorumView view = QuorumView.parse(STORED)
                 .withClientPortsOf(settings(Map.of(
-                        "cacert", authority.ca().toString(),
+                        "cacert", ca.ca().toString(),
                         "cert", own.certificate().toString(),
                         "key", own.key().toString())));
         assertThat(view.fileText()).doesNotContain(";").contains("server.9=10.0.0.9:1:2:participant\n");

@@ -98,8 +98,7 @@ final class TableDcs implements Dcs {
     }
 
     /**
-     * Grants a lease that may expire early by up to 1 s plus 10 % of the ttl (its slack). The DCS counts a jump of the
-     * server's clock as at most 1 s, and gradual clock correction speeds that clock up by at most 10 %.
+     * Grants a lease that may expire early by up to 1 s plus 10 % of the ttl (its slack). The 1 s covers a jump of the server's clock, which store.sql counts as at most 1 s. The 10 % covers gradual clock correction.
      */
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {

@@ -30,7 +30,7 @@ class PostgresTableProviderTest {
     }
 
     @Test
-    void refusesAUrlOfSomethingElse() {
+    void refusesANonJdbcUrl() {
         assertThatThrownBy(() -> connect(Map.of("url", "postgres://me:s3cret@db")))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContaining("postgres_table.url")

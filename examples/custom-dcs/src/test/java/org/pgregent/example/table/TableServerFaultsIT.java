@@ -112,7 +112,7 @@ class TableServerFaultsIT {
     }
 
     @Test
-    void aClockSetForwardEndsALeaseEarlyByItsSlackAtMost() throws Exception {
+    void aClockSetForwardExpiresALeaseEarlyByItsSlackAtMost() throws Exception {
         try (Dcs holder = connect();
                 Dcs observer = connect()) {
             long before = System.nanoTime();
@@ -144,7 +144,7 @@ class TableServerFaultsIT {
 
     /** Server downtime does not count against a lease's ttl, because the lease cannot be renewed during that time. */
     @Test
-    void aServerThatWasDownEndsNoLease() throws Exception {
+    void serverDowntimeExpiresNoLease() throws Exception {
         try (Dcs holder = connect()) {
             // Use a long ttl, so that the lease does not expire if the machine is busy before or after the outage.
             Lease lease = grant(holder, TTL.multipliedBy(3));
@@ -186,8 +186,8 @@ class TableServerFaultsIT {
     void aForeignLockIsNotWaitedForBeyondTheTimeout() throws Exception {
         try (Dcs dcs = connect()) {
             put(dcs, "/t/locked", Optional.empty());
-            try (Connection foreigner = server.connect();
-                    Statement statement = foreigner.createStatement()) {
+            try (Connection otherSession = server.connect();
+                    Statement statement = otherSession.createStatement()) {
                 statement.execute("BEGIN; LOCK TABLE pgregent_store.entry");
                 assertThatThrownBy(() -> dcs.delete("/t/locked", Expect.anything(), CALL))
                         .isInstanceOf(DcsUnavailableException.class)
@@ -258,7 +258,7 @@ class TableServerFaultsIT {
 
     /** Prints the latency measurements for the README; asserts nothing. */
     @Test
-    void measures() throws Exception {
+    void printsLatencies() throws Exception {
         try (Dcs dcs = connect();
                 Dcs other = connect()) {
             Lease lease = grant(dcs, TTL);

@@ -84,13 +84,13 @@ class EmbeddingIT {
     @Test
     void managesPostgresAndShutsDownCleanly() throws Exception {
         Path configuration = configure();
-        exampleBecomesPrimaryAndEndsOnASignal(configuration);
+        exampleBecomesPrimaryAndExitsOnASignal(configuration);
         assertThat(postgresRuns()).isFalse();
-        theSameNodeWithinThisProgram(configuration);
+        restartsTheNodeInThisJvm(configuration);
         assertThat(postgresRuns()).isFalse();
     }
 
-    private void exampleBecomesPrimaryAndEndsOnASignal(Path configuration) throws Exception {
+    private void exampleBecomesPrimaryAndExitsOnASignal(Path configuration) throws Exception {
         Process app = new ProcessBuilder(List.of(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
@@ -134,7 +134,7 @@ class EmbeddingIT {
         }
     }
 
-    private static void theSameNodeWithinThisProgram(Path configuration) throws Exception {
+    private static void restartsTheNodeInThisJvm(Path configuration) throws Exception {
         BlockingQueue<Role> roles = new LinkedBlockingQueue<>();
         try (PgRegent agent = PgRegent.from(configuration).onRole(roles::add).start()) {
             // Wait for the PRIMARY role, because the restarted node may report itself as a replica first.

@@ -22,7 +22,7 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
 /** The configuration of a client such as regentctl: an agent's file, or a file with only a DCS section. */
 public final class ClientConfig {
 
-    /** The TTL for the client's DCS connection. A client holds no lease, so it acts only as a timeout. */
+    /** The TTL for the client's DCS connection. A client holds no lease, so the TTL is only a timeout. */
     private static final Duration TTL = Duration.ofSeconds(20);
 
     private static final String NO_DCS =
@@ -44,14 +44,14 @@ public final class ClientConfig {
     }
 
     private static Document withDcsUrl(String url, Document document) throws ConfigException {
-        DcsUrl store = DcsUrl.parse(url);
+        DcsUrl dcs = DcsUrl.parse(url);
         Document changed = document;
         for (String section : DcsKeys.SECTIONS) {
             changed = changed.without(List.of(section));
         }
-        changed = changed.with(Map.of(store.scheme(), store.settings()), "--dcs-url");
-        return store.namespace().isPresent()
-                ? changed.with(List.of("namespace"), store.namespace().get(), "--dcs-url")
+        changed = changed.with(Map.of(dcs.scheme(), dcs.settings()), "--dcs-url");
+        return dcs.namespace().isPresent()
+                ? changed.with(List.of("namespace"), dcs.namespace().get(), "--dcs-url")
                 : changed;
     }
 
@@ -94,17 +94,18 @@ public final class ClientConfig {
     public Dcs connect() throws ConfigException, DcsException {
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
         List<String> problems = new ArrayList<>();
-        Optional<LauncherConfig.DcsSection> store =
+        Optional<LauncherConfig.DcsSection> dcs =
                 LauncherConfig.dcs(new Section("", document.values(), problems), catalog, problems);
-        if (store.isEmpty()) {
+        if (dcs.isEmpty()) {
             boolean none = DcsKeys.SECTIONS.stream().noneMatch(document.values()::containsKey);
             throw none ? new ConfigException(NO_DCS + catalog.sections()) : new ConfigException(problems);
         }
         // DcsConfig requires a state directory, but a client keeps no state, so this directory is never created.
-        Path nowhere = Path.of(System.getProperty("java.io.tmpdir"), "regentctl-keeps-nothing");
-        return store.get()
+        Path unusedStateDir = Path.of(System.getProperty("java.io.tmpdir"), "regentctl-keeps-nothing");
+        return dcs.get()
                 .provider()
-                .visit(new DcsConfig(store.get().section(), store.get().settings(), "regentctl", nowhere, TTL));
+                .connectAsClient(
+                        new DcsConfig(dcs.get().section(), dcs.get().settings(), "regentctl", unusedStateDir, TTL));
     }
 
     /** Omits the values, which include passwords. */

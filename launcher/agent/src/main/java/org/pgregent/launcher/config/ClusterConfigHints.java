@@ -17,8 +17,8 @@ public final class ClusterConfigHints {
     private Optional<Map<String, Object>> seen = Optional.empty();
     private List<String> logged = List.of();
 
-    public void onPass(StatusBoard.Cycle pass) {
-        pass.cluster()
+    public void onCycle(StatusBoard.Cycle cycle) {
+        cycle.cluster()
                 .config()
                 .ifPresent(config -> logNewWarnings(config.value().document()));
     }
@@ -31,10 +31,10 @@ public final class ClusterConfigHints {
         List<String> lines = SchemaCheck.ignoredInDynamic(document).stream()
                 .map(Problem::line)
                 .toList();
-        List<String> news =
+        List<String> newWarnings =
                 lines.stream().filter(line -> !logged.contains(line)).toList();
         logged = lines;
-        news.forEach(LOG::warn);
-        return news;
+        newWarnings.forEach(LOG::warn);
+        return newWarnings;
     }
 }

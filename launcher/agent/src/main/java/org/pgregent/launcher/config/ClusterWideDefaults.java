@@ -81,22 +81,22 @@ public final class ClusterWideDefaults {
     }
 
     /** Requires a {@code postgres} executable, without which this node could neither start nor cleanly stop its server. */
-    private static void requireServer(PgConfig.Directories folders, List<String> problems) {
+    private static void requireServer(PgConfig.Directories directories, List<String> problems) {
         try {
-            new Programs(folders.binDir(), folders.binNames()).find("postgres");
+            new Programs(directories.binDir(), directories.binNames()).find("postgres");
         } catch (PostgresException e) {
             problems.add(e.getMessage());
         }
     }
 
-    private static Optional<PgConfig> read(LauncherConfig own, Document document, List<String> problems) {
+    private static Optional<PgConfig> read(LauncherConfig local, Document document, List<String> problems) {
         Section top = new Section("", document.values(), problems);
         return new PostgresSection(top.section("postgresql"), problems)
                 .read(
-                        own.scope(),
-                        own.name(),
-                        own.postgres().directories().dataDir(),
-                        own.regent().stateDir(),
+                        local.scope(),
+                        local.name(),
+                        local.postgres().directories().dataDir(),
+                        local.regent().stateDir(),
                         top.section("bootstrap"));
     }
 }

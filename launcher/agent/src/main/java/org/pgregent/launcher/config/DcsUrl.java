@@ -17,22 +17,22 @@ record DcsUrl(String scheme, HostPort server, Optional<String> namespace) {
         int colon = text.indexOf("://");
         String rest = colon < 0 ? text : text.substring(colon + 3);
         int slash = rest.indexOf('/');
-        String place = slash < 0 ? rest : rest.substring(0, slash);
+        String address = slash < 0 ? rest : rest.substring(0, slash);
         Optional<String> namespace =
                 Optional.of(slash < 0 ? "" : rest.substring(slash)).filter(path -> path.length() > 1);
-        String scheme = colon < 0 ? schemeOf(place) : text.substring(0, colon);
+        String scheme = colon < 0 ? schemeOf(address) : text.substring(0, colon);
         if (!PORTS.containsKey(scheme)) {
             throw new ConfigException("Unknown dcs scheme: " + scheme);
         }
-        HostPort server = HostPort.parseLenient(place, PORTS.get(scheme))
+        HostPort server = HostPort.parseLenient(address, PORTS.get(scheme))
                 .map(at -> at.host().isEmpty() ? new HostPort("localhost", at.port()) : at)
                 .orElseThrow(() -> new ConfigException(
                         "--dcs-url '" + text + "' is not a valid address: use a URL such as etcd3://host:2379"));
         return new DcsUrl(scheme, server, namespace);
     }
 
-    private static String schemeOf(String place) {
-        int port = HostPort.parseLenient(place, 2379).map(HostPort::port).orElse(2379);
+    private static String schemeOf(String address) {
+        int port = HostPort.parseLenient(address, 2379).map(HostPort::port).orElse(2379);
         return PORTS.entrySet().stream()
                 .filter(entry -> entry.getValue() == port && port != 2379)
                 .map(Map.Entry::getKey)

@@ -28,18 +28,18 @@ public final class DebianCluster {
     static Optional<String> autostartWarning(Path all, Path dataDir, Optional<Path> configDir) {
         return listDirectory(all)
                 .flatMap(DebianCluster::listDirectory)
-                .filter(folder -> isAutomatic(folder.resolve("start.conf")))
-                .filter(folder -> isSame(folder, configDir) || isSame(dataDir, dataOf(folder)))
+                .filter(directory -> isAutomatic(directory.resolve("start.conf")))
+                .filter(directory -> isSame(directory, configDir) || isSame(dataDir, dataOf(directory)))
                 .findFirst()
                 .map(
-                        folder -> folder.resolve("start.conf")
+                        directory -> directory.resolve("start.conf")
                                 + " is set to auto, so Debian starts this PostgreSQL at boot, outside the agent's control. Change it to manual");
     }
 
-    private static Stream<Path> listDirectory(Path folder) {
-        try (Stream<Path> entries = Files.list(folder)) {
+    private static Stream<Path> listDirectory(Path directory) {
+        try (Stream<Path> entries = Files.list(directory)) {
             return entries.toList().stream();
-        } catch (IOException | UncheckedIOException notForUs) {
+        } catch (IOException | UncheckedIOException unreadable) {
             return Stream.empty();
         }
     }
@@ -48,15 +48,15 @@ public final class DebianCluster {
         return text(file).lines().map(String::strip).anyMatch("auto"::equals);
     }
 
-    private static Optional<Path> dataOf(Path folder) {
-        Matcher set = DATA_DIRECTORY.matcher(text(folder.resolve("postgresql.conf")));
+    private static Optional<Path> dataOf(Path directory) {
+        Matcher set = DATA_DIRECTORY.matcher(text(directory.resolve("postgresql.conf")));
         return set.find() ? Optional.of(Path.of(set.group(1))) : Optional.empty();
     }
 
     private static boolean isSame(Path one, Optional<Path> other) {
         try {
             return other.isPresent() && Files.isSameFile(one, other.get());
-        } catch (IOException notThere) {
+        } catch (IOException missing) {
             return false;
         }
     }
@@ -64,7 +64,7 @@ public final class DebianCluster {
     private static String text(Path file) {
         try {
             return Files.readString(file, StandardCharsets.ISO_8859_1);
-        } catch (IOException notForUs) {
+        } catch (IOException unreadable) {
             return "";
         }
     }

@@ -47,7 +47,7 @@ public record LauncherConfig(
     /** Patroni's other DCS types. If the configuration selects one that has no provider, startup fails. */
     public static final List<String> OTHER_PATRONI_DCS_SECTIONS = List.of("exhibitor", "kubernetes", "raft");
 
-    /** The keys that {@link PostgresSection} reads and that the dynamic configuration may also set. */
+    /** The {@code postgresql} keys that are parsed into PgConfig and that the dynamic configuration may also set. */
     private static final Set<String> IN_PG_CONFIG =
             Set.of("parameters", "pg_hba", "pg_ident", "recovery_conf", "custom_conf");
 
@@ -87,8 +87,8 @@ public record LauncherConfig(
         RegentSection own = RegentSection.read(top.section("regent"), data);
         Optional<PgConfig> postgres =
                 postgresSection.read(scope.isEmpty() ? "-" : scope, name, data, own.stateDir(), bootstrap);
-        Optional<DcsSection> store = dcs(top, catalog, problems);
-        store.ifPresent(found -> checkTtl(own.minimumTtl(), found, problems));
+        Optional<DcsSection> dcs = dcs(top, catalog, problems);
+        dcs.ifPresent(found -> checkTtl(own.minimumTtl(), found, problems));
         Tags tags = new Tags(top.section("tags").values());
         LogConfig log = LogConfig.read(top.section("log"));
         for (Problem problem : check(document, catalog)) {
@@ -116,7 +116,7 @@ public record LauncherConfig(
                 postgres.orElseThrow(),
                 tags,
                 top.has("bootstrap") ? Optional.of(bootstrap.section("dcs").values()) : Optional.empty(),
-                store.orElseThrow(),
+                dcs.orElseThrow(),
                 own,
                 log,
                 document);
@@ -202,14 +202,14 @@ public record LauncherConfig(
     }
 
     private static void checkTtl(Duration minimum, DcsSection dcs, List<String> problems) {
-        Duration least = dcs.provider().shortestTtl();
-        if (minimum.compareTo(least) < 0) {
+        Duration shortestTtl = dcs.provider().shortestTtl();
+        if (minimum.compareTo(shortestTtl) < 0) {
             problems.add("regent.minimum_ttl '" + minimum.toSeconds() + "' is below the shortest ttl that "
-                    + dcs.section() + " supports reliably: set at least " + least.toSeconds());
+                    + dcs.section() + " supports reliably: set at least " + shortestTtl.toSeconds());
         }
     }
 
-    /** Returns the local values of the cluster-wide {@code postgresql} keys, except those in IN_PG_CONFIG. */
+    /** Returns the local {@code postgresql} settings that override the dynamic configuration and are not in PgConfig. */
     public Map<String, Object> postgresql() {
         Map<String, Object> own = new LinkedHashMap<>();
         for (String key : LOCAL_OVERRIDES) {

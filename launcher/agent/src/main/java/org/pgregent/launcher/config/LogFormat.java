@@ -50,15 +50,15 @@ public final class LogFormat {
 
     public static List<Part> parts(String format) {
         List<Part> parts = new ArrayList<>();
-        Matcher place = PLACEHOLDER.matcher(format);
+        Matcher placeholder = PLACEHOLDER.matcher(format);
         int end = 0;
-        while (place.find()) {
-            literal(format.substring(end, place.start()), parts);
-            end = place.end();
-            if (place.group(1) == null) {
+        while (placeholder.find()) {
+            literal(format.substring(end, placeholder.start()), parts);
+            end = placeholder.end();
+            if (placeholder.group(1) == null) {
                 parts.add(new Part("%", ""));
             } else {
-                parts.add(new Part(conversion(place), requireKnownField(place.group(1))));
+                parts.add(new Part(conversion(placeholder), requireKnownField(placeholder.group(1))));
             }
         }
         literal(format.substring(end), parts);
@@ -74,55 +74,55 @@ public final class LogFormat {
     }
 
     /** Translates a Python (C-style) format specifier to the syntax of {@link String#format}. */
-    private static String conversion(Matcher place) {
+    private static String conversion(Matcher placeholder) {
         String kind =
-                switch (place.group(5)) {
+                switch (placeholder.group(5)) {
                     case "s", "r" -> "s";
                     case "d", "i", "u" -> "d";
                     case "f", "F" -> "f";
                     default ->
-                        throw new IllegalArgumentException(
-                                "%(" + place.group(1) + ")" + place.group(5) + " must end in the conversion s, d or f");
+                        throw new IllegalArgumentException("%(" + placeholder.group(1) + ")" + placeholder.group(5)
+                                + " must end in the conversion s, d or f");
                 };
-        String width = place.group(3);
+        String width = placeholder.group(3);
         StringBuilder flags = new StringBuilder();
         for (char flag : new char[] {'-', '0', '+', ' '}) {
-            boolean given = place.group(2).indexOf(flag) >= 0;
+            boolean given = placeholder.group(2).indexOf(flag) >= 0;
             boolean fits = flag == '-'
-                    || !kind.equals("s") && (flag != '0' || place.group(2).indexOf('-') < 0);
+                    || !kind.equals("s") && (flag != '0' || placeholder.group(2).indexOf('-') < 0);
             // Omit flags that Java rejects and C's printf ignores, such as '0' without a width or with '-'.
             if (given && fits && !(width.isEmpty() && (flag == '-' || flag == '0'))) {
                 flags.append(flag);
             }
         }
-        String precision = place.group(4) == null || kind.equals("d") ? "" : "." + place.group(4);
+        String precision = placeholder.group(4) == null || kind.equals("d") ? "" : "." + placeholder.group(4);
         return "%" + flags + width + precision + kind;
     }
 
     /** Returns a map from each field in the format to its name in the JSON output. */
     public static Map<String, String> jsonFieldNames(Object format) {
-        Map<String, String> shown = new LinkedHashMap<>();
+        Map<String, String> names = new LinkedHashMap<>();
         if (format instanceof List<?> list) {
             for (Object item : list) {
                 if (item instanceof Map<?, ?> renamed) {
                     renamed.forEach(
-                            (field, name) -> shown.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
+                            (field, name) -> names.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
                 } else {
-                    shown.put(requireKnownField(String.valueOf(item)), String.valueOf(item));
+                    names.put(requireKnownField(String.valueOf(item)), String.valueOf(item));
                 }
             }
         } else if (format instanceof Map<?, ?> renamed) {
-            renamed.forEach((field, name) -> shown.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
+            renamed.forEach((field, name) -> names.put(requireKnownField(String.valueOf(field)), String.valueOf(name)));
         } else {
             parts(String.valueOf(format)).stream()
                     .map(Part::field)
                     .filter(field -> !field.isEmpty())
-                    .forEach(field -> shown.put(field, field));
+                    .forEach(field -> names.put(field, field));
         }
-        if (shown.isEmpty()) {
+        if (names.isEmpty()) {
             throw new IllegalArgumentException("the format must contain at least one field, such as message");
         }
-        return shown;
+        return names;
     }
 
     private static String requireKnownField(String field) {

@@ -55,10 +55,11 @@ final class PostgresSection {
         // An invalid listen address has already been recorded. Continue with a placeholder to find further errors.
         Network network =
                 network().orElse(new Network(List.of("localhost"), 5432, new PgConfig.HostPort("localhost", 5432)));
-        Section login = section.section("authentication");
-        Credentials superuser = credentials(login.section("superuser"), "postgres");
-        Credentials replication = credentials(login.section("replication"), "replicator");
-        Credentials rewind = login.has("rewind") ? credentials(login.section("rewind"), "rewind") : superuser;
+        Section authentication = section.section("authentication");
+        Credentials superuser = credentials(authentication.section("superuser"), "postgres");
+        Credentials replication = credentials(authentication.section("replication"), "replicator");
+        Credentials rewind =
+                authentication.has("rewind") ? credentials(authentication.section("rewind"), "rewind") : superuser;
         Map<String, String> parameters = new TreeMap<>();
         section.texts("parameters").forEach((key, value) -> parameters.put(key.toLowerCase(Locale.ROOT), value));
         // Only validate the pg_basebackup and pg_rewind options here; they are read again when they are needed.
@@ -68,7 +69,7 @@ final class PostgresSection {
         // The agent never runs pg_isready, and the schema marks this key as having no effect.
         programs.remove("pg_isready");
         try {
-            PgConfig.Directories folders = new PgConfig.Directories(
+            PgConfig.Directories directories = new PgConfig.Directories(
                     dataDir,
                     section.path("config_dir").orElse(dataDir),
                     stateDir,
@@ -80,7 +81,7 @@ final class PostgresSection {
                     scope,
                     name,
                     network,
-                    folders,
+                    directories,
                     new PgConfig.Authentication(superuser, replication, rewind),
                     section.textOrDefault("database"),
                     new TreeMap<>(parameters),
@@ -149,7 +150,7 @@ final class PostgresSection {
             section.problem(
                     "listen", "combines '*' with other addresses", "use * alone, because it means all addresses");
         }
-        Network alone = new Network(
+        Network listenOnly = new Network(
                 hosts,
                 last.get().port(),
                 new PgConfig.HostPort("localhost", last.get().port()));
@@ -162,10 +163,14 @@ final class PostgresSection {
             }
             return address;
         });
-        PgConfig.HostPort reached =
-                connect.map(a -> new PgConfig.HostPort(a.host(), a.port())).orElse(alone.local());
+        PgConfig.HostPort connectAddress =
+                connect.map(a -> new PgConfig.HostPort(a.host(), a.port())).orElse(listenOnly.local());
         return Optional.of(new Network(
-                hosts, alone.port(), reached, section.flag("use_unix_socket"), section.flag("use_unix_socket_repl")));
+                hosts,
+                listenOnly.port(),
+                connectAddress,
+                section.flag("use_unix_socket"),
+                section.flag("use_unix_socket_repl")));
     }
 
     private Credentials credentials(Section user, String example) {

@@ -42,7 +42,7 @@ public record RestConfig(
         }
     }
 
-    /** The values of {@code restapi.verify_client}, which determines the requests that need a client certificate. */
+    /** The values of {@code restapi.verify_client}. They select which requests need a client certificate. */
     public enum ClientCertificates {
         NONE,
         /** Only unsafe (state-changing) requests need a client certificate. */
@@ -98,13 +98,13 @@ public record RestConfig(
                     "set " + section.at("connect_address")
                             + " to the host:port at which other members reach this node");
         }
-        Optional<String> login = credentials(section.section("authentication"));
-        Section ctlLogin = ctl.section("authentication");
+        Optional<String> auth = credentials(section.section("authentication"));
+        Section ctlAuth = ctl.section("authentication");
         return new RestConfig(
                 listen,
                 connect,
                 new AccessRules(
-                        login,
+                        auth,
                         section.flag("allow_unauthenticated"),
                         section.lines("allowlist"),
                         section.flag("allowlist_include_members")),
@@ -116,16 +116,16 @@ public record RestConfig(
                 files(ctl, Optional.empty()),
                 (int) section.integerOrDefault("thread_pool_size"),
                 (int) section.integerOrDefault("request_queue_size"),
-                ctlLogin.text("username")
-                        .flatMap(user -> ctlLogin.text("password").map(password -> user + ":" + password))
-                        .or(() -> login));
+                ctlAuth.text("username")
+                        .flatMap(user -> ctlAuth.text("password").map(password -> user + ":" + password))
+                        .or(() -> auth));
     }
 
-    private static Optional<String> credentials(Section login) {
-        Optional<String> user = login.text("username");
-        Optional<String> password = login.text("password");
+    private static Optional<String> credentials(Section auth) {
+        Optional<String> user = auth.text("username");
+        Optional<String> password = auth.text("password");
         if (user.isPresent() != password.isPresent()) {
-            login.problem(
+            auth.problem(
                     user.isPresent() ? "password" : "username",
                     "is missing",
                     "set both username and password, or neither");
@@ -172,9 +172,9 @@ public record RestConfig(
 
     /** Parses an enum value. An unknown value yields the default; {@link SchemaCheck} reports it. */
     private static <E extends Enum<E>> E choice(Class<E> type, Section section, String key) {
-        String word = section.textOrDefault(key).toUpperCase(Locale.ROOT);
-        boolean known = EnumSet.allOf(type).stream().map(Enum::name).anyMatch(word::equals);
-        return Enum.valueOf(type, known ? word : section.defaultValue(key).toUpperCase(Locale.ROOT));
+        String value = section.textOrDefault(key).toUpperCase(Locale.ROOT);
+        boolean known = EnumSet.allOf(type).stream().map(Enum::name).anyMatch(value::equals);
+        return Enum.valueOf(type, known ? value : section.defaultValue(key).toUpperCase(Locale.ROOT));
     }
 
     private static Optional<HostPort> address(Section section, String text) {

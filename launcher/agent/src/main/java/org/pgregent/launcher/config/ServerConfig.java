@@ -60,8 +60,8 @@ public final class ServerConfig {
     }
 
     /** Applies the dynamic configuration. Runs on the agent thread in each HA cycle, before the cycle's actions. */
-    public void onPass(StatusBoard.Cycle pass) {
-        applyDynamic(pass.settings().postgres().dynamic());
+    public void onCycle(StatusBoard.Cycle cycle) {
+        applyDynamic(cycle.settings().postgres().dynamic());
     }
 
     synchronized void applyDynamic(Map<String, Object> section) {
@@ -91,16 +91,16 @@ public final class ServerConfig {
     }
 
     private void apply() {
-        Map<String, Object> clusters = new LinkedHashMap<>(atStart);
-        clusters.putAll(reloadable);
-        Optional<Path> former = effective.postgres().directories().binDir();
-        effective = ClusterWideDefaults.applyTo(local, clusters);
-        if (clusters.containsKey("bin_dir")
-                && former.isPresent()
+        Map<String, Object> clusterValues = new LinkedHashMap<>(atStart);
+        clusterValues.putAll(reloadable);
+        Optional<Path> previousBinDir = effective.postgres().directories().binDir();
+        effective = ClusterWideDefaults.applyTo(local, clusterValues);
+        if (clusterValues.containsKey("bin_dir")
+                && previousBinDir.isPresent()
                 && effective.postgres().directories().binDir().isEmpty()) {
             // The new bin_dir was rejected, so keep the old one. Searching the PATH might find the wrong major version.
-            clusters.put("bin_dir", former.get().toString());
-            effective = ClusterWideDefaults.applyTo(local, clusters);
+            clusterValues.put("bin_dir", previousBinDir.get().toString());
+            effective = ClusterWideDefaults.applyTo(local, clusterValues);
         }
         server.accept(effective.postgres());
         toPublish = true;

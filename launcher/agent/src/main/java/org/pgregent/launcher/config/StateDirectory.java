@@ -39,7 +39,7 @@ public final class StateDirectory {
             return new String(Files.readAllBytes(Path.of("/proc/self/mounts")), StandardCharsets.UTF_8)
                     .lines()
                     .anyMatch(line -> line.split(" ", 3)[1].equals(name));
-        } catch (IOException cannotTell) {
+        } catch (IOException unreadable) {
             return false;
         }
     }

@@ -29,11 +29,11 @@ public record WitnessConfig(
 
     public static boolean isWitness(Map<String, Object> document) throws ConfigException {
         List<String> problems = new ArrayList<>();
-        boolean asked = new Section("", document, problems).section("regent").flag("witness");
+        boolean witness = new Section("", document, problems).section("regent").flag("witness");
         if (!problems.isEmpty()) {
             throw new ConfigException(problems);
         }
-        return asked;
+        return witness;
     }
 
     public static WitnessConfig parse(Document document, ProviderCatalog catalog) throws ConfigException {
@@ -46,8 +46,8 @@ public record WitnessConfig(
         if (top.has("postgresql")) {
             regent.problem("witness", "conflicts with the postgresql section", "remove one of the two");
         }
-        Optional<LauncherConfig.DcsSection> store = LauncherConfig.dcs(top, catalog, problems);
-        Optional<Path> dataDir = store.flatMap(found -> {
+        Optional<LauncherConfig.DcsSection> dcs = LauncherConfig.dcs(top, catalog, problems);
+        Optional<Path> dataDir = dcs.flatMap(found -> {
             Section embedded = top.section(found.section()).section(EMBEDDED);
             if (!found.settings().containsKey(EMBEDDED)) {
                 regent.problem(
@@ -67,7 +67,7 @@ public record WitnessConfig(
         return new WitnessConfig(
                 scope,
                 name,
-                store.orElseThrow(),
+                dcs.orElseThrow(),
                 dataDir.orElseThrow(),
                 own,
                 log,

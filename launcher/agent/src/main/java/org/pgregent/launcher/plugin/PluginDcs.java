@@ -59,12 +59,12 @@ final class PluginDcs implements Dcs {
 
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
-        ClassLoader ours = PluginDcs.class.getClassLoader();
-        Runnable inOurs = () -> PluginContext.within(ours, () -> {
+        ClassLoader agentLoader = PluginDcs.class.getClassLoader();
+        Runnable callback = () -> PluginContext.within(agentLoader, () -> {
             hint.run();
             return true;
         });
-        Watch watch = context.run(() -> plugin.watch(keys, inOurs));
+        Watch watch = context.run(() -> plugin.watch(keys, callback));
         return () -> context.run(() -> {
             watch.close();
             return true;

@@ -82,24 +82,24 @@ public final class PluginDirectory {
 
     private void loadAll(Ownership ownership) throws IOException {
         if (isSafe(ownership, directory)) {
-            for (Path place : sorted(directory)) {
-                if (Files.isDirectory(place) || isJar(place)) {
-                    loadOne(ownership, place);
+            for (Path location : sorted(directory)) {
+                if (Files.isDirectory(location) || isJar(location)) {
+                    loadOne(ownership, location);
                 }
             }
         }
     }
 
-    private void loadOne(Ownership ownership, Path place) throws IOException {
-        List<Path> jars = Files.isDirectory(place)
-                ? sorted(place).stream().filter(PluginDirectory::isJar).toList()
-                : List.of(place);
+    private void loadOne(Ownership ownership, Path location) throws IOException {
+        List<Path> jars = Files.isDirectory(location)
+                ? sorted(location).stream().filter(PluginDirectory::isJar).toList()
+                : List.of(location);
         if (jars.isEmpty()) {
-            problems.add(
-                    place + " contains no jar: put the plug-in's jar and its libraries there, or remove the directory");
+            problems.add(location
+                    + " contains no jar: put the plug-in's jar and its libraries there, or remove the directory");
         }
         int before = problems.size();
-        if (isSafe(ownership, place)) {
+        if (isSafe(ownership, location)) {
             for (Path jar : jars) {
                 if (isSafe(ownership, jar)) {
                     checkJar(jar);
@@ -107,14 +107,14 @@ public final class PluginDirectory {
             }
         }
         if (!jars.isEmpty() && problems.size() == before) {
-            open(place, jars);
+            open(location, jars);
         }
     }
 
     private boolean isSafe(Ownership ownership, Path file) throws IOException {
-        Optional<String> objection = ownership.findProblem(file);
-        objection.ifPresent(problems::add);
-        return objection.isEmpty();
+        Optional<String> problem = ownership.findProblem(file);
+        problem.ifPresent(problems::add);
+        return problem.isEmpty();
     }
 
     private void checkJar(Path jar) {
@@ -126,28 +126,28 @@ public final class PluginDirectory {
     }
 
     /** Loads the plug-in's providers. On success, the class loader stays open until the process exits. */
-    private void open(Path place, List<Path> jars) throws IOException {
-        PluginLoader loader = new PluginLoader(String.valueOf(place.getFileName()), urls(jars));
-        PluginContext context = new PluginContext(loader, place.toString());
+    private void open(Path location, List<Path> jars) throws IOException {
+        PluginLoader loader = new PluginLoader(String.valueOf(location.getFileName()), urls(jars));
+        PluginContext context = new PluginContext(loader, location.toString());
         try {
             List<DcsProvider> providers = context.run(() -> ServiceLoader.load(DcsProvider.class, loader).stream()
                     .map(ServiceLoader.Provider::get)
                     .toList());
             for (DcsProvider provider : providers) {
-                found.add(new Plugin(new PluginProvider(provider, context), place));
+                found.add(new Plugin(new PluginProvider(provider, context), location));
             }
             if (!providers.isEmpty()) {
                 return;
             }
-            problems.add(place + " contains no DCS provider (no META-INF/services/" + DcsProvider.class.getName()
+            problems.add(location + " contains no DCS provider (no META-INF/services/" + DcsProvider.class.getName()
                     + "): move a library into the subdirectory of the plug-in that uses it, and remove other jars");
         } catch (ServiceConfigurationError e) {
-            problems.add(place + " cannot be loaded (" + e.getMessage()
+            problems.add(location + " cannot be loaded (" + e.getMessage()
                     + (e.getCause() == null ? "" : ": " + e.getCause()) + "): " + REMEDY);
         } catch (LinkageError e) {
             problems.add(context.linkageErrorMessage(e));
         } catch (RuntimeException e) {
-            problems.add(place + " cannot be used because its provider failed to initialize (" + e + "): " + REMEDY);
+            problems.add(location + " cannot be used because its provider failed to initialize (" + e + "): " + REMEDY);
         }
         loader.close();
     }

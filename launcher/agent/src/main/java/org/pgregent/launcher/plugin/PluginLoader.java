@@ -50,7 +50,7 @@ final class PluginLoader extends URLClassLoader {
         if (SHARED.stream().anyMatch(name::startsWith)) {
             try {
                 return agentLoader.loadClass(name);
-            } catch (ClassNotFoundException notOurs) {
+            } catch (ClassNotFoundException notInAgent) {
                 return findClass(name);
             }
         }
@@ -59,7 +59,7 @@ final class PluginLoader extends URLClassLoader {
         }
         try {
             return findClass(name);
-        } catch (ClassNotFoundException notItsOwn) {
+        } catch (ClassNotFoundException notInPlugin) {
             return getParent().loadClass(name);
         }
     }

@@ -54,8 +54,8 @@ final class PluginProvider implements DcsProvider {
     }
 
     @Override
-    public Dcs visit(DcsConfig config) throws DcsException {
-        return new PluginDcs(context.call(() -> plugin.visit(config)), context);
+    public Dcs connectAsClient(DcsConfig config) throws DcsException {
+        return new PluginDcs(context.call(() -> plugin.connectAsClient(config)), context);
     }
 
     @Override

@@ -29,16 +29,16 @@ final class AccessControl {
     private static final String SCHEME = "basic ";
 
     private final Supplier<Optional<ClusterView>> cluster;
-    private final MemberAddressCache names = new MemberAddressCache();
+    private final MemberAddressCache addressCache = new MemberAddressCache();
     private volatile Configured configured;
 
-    private record Configured(AccessRules rights, AllowList list, boolean certificates) {
+    private record Configured(AccessRules rules, AllowList list, boolean certificates) {
         boolean hasAnyCheck() {
-            return rights.credentials().isPresent() || hasAllowlist() || certificates;
+            return rules.credentials().isPresent() || hasAllowlist() || certificates;
         }
 
         boolean hasAllowlist() {
-            return !rights.allowlist().isEmpty() || rights.allowMembers();
+            return !rules.allowlist().isEmpty() || rules.allowMembers();
         }
     }
 
@@ -56,7 +56,7 @@ final class AccessControl {
     void reconfigure(AccessRules rights, ClientCertificates certificates) {
         Configured before = configured;
         configured = configured(rights, certificates);
-        if (!before.rights().equals(rights) || before.certificates() != configured.certificates()) {
+        if (!before.rules().equals(rights) || before.certificates() != configured.certificates()) {
             warnIfUnprotected(configured);
         }
     }
@@ -69,7 +69,7 @@ final class AccessControl {
         if (!now.hasAnyCheck()) {
             LOG.warn(
                     "restapi.authentication is not set: {}",
-                    now.rights().allowUnauthenticated()
+                    now.rules().allowUnauthenticated()
                             ? "anyone who can reach the REST API may change this cluster, because restapi.allow_unauthenticated is on"
                             : "only this host and the cluster members may change this cluster through the REST API");
         }
@@ -80,13 +80,13 @@ final class AccessControl {
     }
 
     /**
-     * Authorizes {@code POST /failsafe}, a request that keeps this node from becoming leader. The addresses in the
+     * Authorizes {@code POST /failsafe}, which a primary sends when it cannot reach the DCS. The addresses in the
      * /failsafe key count as member addresses, because the primary's member key may have expired. If authentication is
      * required and there is no allowlist, an authenticated caller may connect from any address.
      */
     Optional<Reply> refusalOfFailsafe(Caller caller) {
         boolean anyAddress =
-                requiresAuthentication() && configured.rights().allowlist().isEmpty();
+                requiresAuthentication() && configured.rules().allowlist().isEmpty();
         return refusal(
                 caller,
                 from -> anyAddress
@@ -100,22 +100,22 @@ final class AccessControl {
         Configured now = configured;
         InetAddress from = caller.from();
         if (!now.hasAnyCheck()) {
-            return now.rights().allowUnauthenticated() || from.isLoopbackAddress() || member.test(from)
+            return now.rules().allowUnauthenticated() || from.isLoopbackAddress() || member.test(from)
                     ? Optional.empty()
                     : Optional.of(denied());
         }
-        if (now.hasAllowlist() && !now.list().contains(from) && !(now.rights().allowMembers() && member.test(from))) {
+        if (now.hasAllowlist() && !now.list().contains(from) && !(now.rules().allowMembers() && member.test(from))) {
             return Optional.of(denied());
         }
         if (now.certificates() && !caller.certified()) {
             return Optional.of(Reply.text(403, "client certificate required"));
         }
-        return now.rights().credentials().flatMap(right -> unauthenticated(right, caller.authorization()));
+        return now.rules().credentials().flatMap(expected -> unauthenticated(expected, caller.authorization()));
     }
 
     boolean requiresAuthentication() {
         Configured now = configured;
-        return now.rights().credentials().isPresent() || now.certificates();
+        return now.rules().credentials().isPresent() || now.certificates();
     }
 
     private static Reply denied() {
@@ -157,7 +157,7 @@ final class AccessControl {
     private boolean isAddressOf(String url, InetAddress from) {
         try {
             Optional<HostAndPort> at = HostAndPort.of(URI.create(url), 0);
-            return at.isPresent() && names.addressesOf(at.get().host()).contains(from);
+            return at.isPresent() && addressCache.addressesOf(at.get().host()).contains(from);
         } catch (IllegalArgumentException notAnAddress) {
             return false;
         }

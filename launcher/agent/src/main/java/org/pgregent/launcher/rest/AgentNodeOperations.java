@@ -48,11 +48,11 @@ public final class AgentNodeOperations implements NodeOperations {
     }
 
     @Override
-    public Optional<Answer> submit(NodeRequest order, Duration atMost) throws InterruptedException {
+    public Optional<Answer> submit(NodeRequest request, Duration timeout) throws InterruptedException {
         BlockingQueue<Answer> answer = new ArrayBlockingQueue<>(1);
-        long id = agent.requests().submit(order, answer::add);
+        long id = agent.requests().submit(request, answer::add);
         try {
-            return Optional.ofNullable(answer.poll(atMost.toMillis(), TimeUnit.MILLISECONDS));
+            return Optional.ofNullable(answer.poll(timeout.toMillis(), TimeUnit.MILLISECONDS));
         } finally {
             agent.requests().withdraw(id);
         }
@@ -79,7 +79,7 @@ public final class AgentNodeOperations implements NodeOperations {
 
     @Override
     public FailsafeResponder.Answer accept(NodeName primary, Map<String, Lsn> slots) {
-        return agent.acceptances().accept(primary, slots);
+        return agent.failsafeResponder().accept(primary, slots);
     }
 
     @Override
@@ -91,7 +91,7 @@ public final class AgentNodeOperations implements NodeOperations {
     public Lsn position() {
         return agent.statusBoard()
                 .last()
-                .flatMap(pass -> pass.node().postgres().wal().position())
+                .flatMap(cycle -> cycle.node().postgres().wal().position())
                 .orElse(Lsn.ZERO);
     }
 }

@@ -47,19 +47,19 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private static final int BODY_MAX = 64 * 1024;
 
     private final RestApi api;
-    private final RequestReadTimeout slow;
+    private final RequestReadTimeout readTimeout;
     private final ExecutorService changes = threads("rest-change");
-    private final ExecutorService readers = threads("rest-store");
+    private final ExecutorService readers = threads("rest-dcs");
 
-    /** A separate pool for POST /failsafe: if slow requests crowded it out, the calling primary would demote. */
+    /** POST /failsafe has its own pool, because the calling primary demotes itself if the response is late. */
     private final ExecutorService failsafe = threads("rest-failsafe");
 
     private volatile Map<String, String> headers;
     private volatile boolean onlyFailsafe;
 
-    ApiHandler(RestApi api, RestConfig config, RequestReadTimeout slow) {
+    ApiHandler(RestApi api, RestConfig config, RequestReadTimeout readTimeout) {
         this.api = api;
-        this.slow = slow;
+        this.readTimeout = readTimeout;
         this.headers = headers(config);
     }
 
@@ -101,20 +101,20 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 : InetAddress.getLoopbackAddress();
         EndPoint.SslSessionData tls =
                 request.getConnectionMetaData().getConnection().getEndPoint().getSslSessionData();
-        X509Certificate[] shown = tls == null ? null : tls.peerCertificates();
+        X509Certificate[] certificates = tls == null ? null : tls.peerCertificates();
         return new Caller(
                 from,
                 Optional.ofNullable(request.getHeaders().get(HttpHeader.AUTHORIZATION)),
-                shown != null && shown.length > 0);
+                certificates != null && certificates.length > 0);
     }
 
     @Override
     public boolean handle(Request request, Response response, Callback callback) {
         Connection connection = request.getConnectionMetaData().getConnection();
-        slow.stopTimer(connection);
+        readTimeout.stopTimer(connection);
         // Restart the read timeout before completing the response, because Jetty may read the next request immediately.
         Exchange exchange = new Exchange(
-                request, response, Callback.from(() -> slow.startTimer(connection), callback), caller(request));
+                request, response, Callback.from(() -> readTimeout.startTimer(connection), callback), caller(request));
         if (onlyFailsafe
                 && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
@@ -184,7 +184,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         private final Response response;
         private final Callback callback;
         private final Caller caller;
-        private final long began = System.nanoTime();
+        private final long startNanos = System.nanoTime();
 
         Exchange(Request request, Response response, Callback callback, Caller caller) {
             this.request = request;
@@ -218,7 +218,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                                 request.getHttpURI().getPathQuery(),
                                 request.getConnectionMetaData().getHttpVersion().asString(),
                                 reply.status(),
-                                (System.nanoTime() - began) / 1_000_000);
+                                (System.nanoTime() - startNanos) / 1_000_000);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 callback.failed(e);
@@ -229,13 +229,13 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         }
 
         Optional<String> body() throws IOException {
-            boolean announced = request.getHeaders().contains(HttpHeader.CONTENT_LENGTH)
+            boolean hasBody = request.getHeaders().contains(HttpHeader.CONTENT_LENGTH)
                     || request.getHeaders().contains(HttpHeader.TRANSFER_ENCODING);
-            if (!announced) {
+            if (!hasBody) {
                 return Optional.empty();
             }
             Connection connection = request.getConnectionMetaData().getConnection();
-            slow.startTimer(connection);
+            readTimeout.startTimer(connection);
             try (InputStream in = Request.asInputStream(request)) {
                 byte[] bytes = in.readNBytes(BODY_MAX + 1);
                 if (bytes.length > BODY_MAX) {
@@ -243,7 +243,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 }
                 return Optional.of(new String(bytes, StandardCharsets.UTF_8));
             } finally {
-                slow.stopTimer(connection);
+                readTimeout.stopTimer(connection);
             }
         }
 

@@ -18,8 +18,8 @@ final class CachedPostgresStatus {
     private final StatusBoard board;
     private final Clock clock;
     private Optional<PostgresView> last = Optional.empty();
-    private long beganNanos;
-    private long lastNanos;
+    private long queryStartNanos;
+    private long queryEndNanos;
 
     CachedPostgresStatus(Postgres postgres, StatusBoard board, Clock clock) {
         this.postgres = postgres;
@@ -28,21 +28,21 @@ final class CachedPostgresStatus {
     }
 
     synchronized PostgresView get() {
-        if (last.isPresent() && isRecent(lastNanos)) {
+        if (last.isPresent() && isRecent(queryEndNanos)) {
             return last.get();
         }
-        Optional<Cycle> pass = board.last().filter(p -> isRecent(p.atNanos()));
-        if (pass.isPresent()) {
-            return pass.get().node().postgres();
+        Optional<Cycle> cycle = board.last().filter(p -> isRecent(p.atNanos()));
+        if (cycle.isPresent()) {
+            return cycle.get().node().postgres();
         }
         return query();
     }
 
     private PostgresView query() {
-        beganNanos = clock.monotonicNanos();
+        queryStartNanos = clock.monotonicNanos();
         last = Optional.of(postgres.observe(TIMEOUT));
         // Measure the age from the end of the query; otherwise the result of a slow query would already be expired.
-        lastNanos = clock.monotonicNanos();
+        queryEndNanos = clock.monotonicNanos();
         return last.get();
     }
 
@@ -51,15 +51,16 @@ final class CachedPostgresStatus {
      * or while the DCS is unreachable, it bypasses the cache: a cached WAL position could miss an acknowledged commit.
      */
     PostgresView getForElection() {
-        long asked = clock.monotonicNanos();
-        boolean votes = board.last()
-                .filter(pass -> pass.settings().sync().isOn() || !pass.cluster().reachable())
+        long requestNanos = clock.monotonicNanos();
+        boolean bypassCache = board.last()
+                .filter(cycle ->
+                        cycle.settings().sync().isOn() || !cycle.cluster().reachable())
                 .isPresent();
-        return votes ? queriedAfter(asked) : get();
+        return bypassCache ? queriedAfter(requestNanos) : get();
     }
 
-    private synchronized PostgresView queriedAfter(long asked) {
-        return last.isPresent() && beganNanos - asked > 0 ? last.get() : query();
+    private synchronized PostgresView queriedAfter(long requestNanos) {
+        return last.isPresent() && queryStartNanos - requestNanos > 0 ? last.get() : query();
     }
 
     private boolean isRecent(long nanos) {

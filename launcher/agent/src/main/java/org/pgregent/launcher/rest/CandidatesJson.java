@@ -14,21 +14,21 @@ final class CandidatesJson {
 
     private CandidatesJson() {}
 
-    static List<Map<String, Object>> of(Cycle pass) {
-        return pass.cluster().members().stream()
+    static List<Map<String, Object>> of(Cycle cycle) {
+        return cycle.cluster().members().stream()
                 .map(member -> {
-                    Optional<String> reason = ineligibilityReason(member, pass);
+                    Optional<String> reason = ineligibilityReason(member, cycle);
                     Map<String, Object> json = new LinkedHashMap<>();
                     json.put("name", member.name().value());
                     json.put("eligible", reason.isEmpty());
-                    json.put("because", reason.orElseGet(() -> eligibilityReason(member, pass)));
+                    json.put("because", reason.orElseGet(() -> eligibilityReason(member, cycle)));
                     return json;
                 })
                 .toList();
     }
 
-    private static Optional<String> ineligibilityReason(MemberView member, Cycle pass) {
-        boolean leads = pass.cluster()
+    private static Optional<String> ineligibilityReason(MemberView member, Cycle cycle) {
+        boolean leads = cycle.cluster()
                 .leader()
                 .map(leader -> leader.name().equals(member.name()))
                 .orElse(false);
@@ -38,43 +38,43 @@ final class CandidatesJson {
         if (!member.isRunning()) {
             return Optional.of("its PostgreSQL is " + member.state());
         }
-        if (pass.failsafeBars(member.name())) {
+        if (cycle.failsafeBars(member.name())) {
             return Optional.of("it is not listed in the /failsafe key");
         }
-        return unsupportedModeReason(member, pass)
-                .or(() -> Eligibility.objection(Candidate.of(member), pass.cluster(), pass.settings())
+        return unsupportedModeReason(member, cycle)
+                .or(() -> Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings())
                         .map(objection -> "it is " + objection.memberPhrase()))
-                .or(() -> unavailabilityReason(member, pass));
+                .or(() -> unavailabilityReason(member, cycle));
     }
 
-    private static Optional<String> unsupportedModeReason(MemberView member, Cycle pass) {
-        String modes = String.join(", ", pass.settings().unsupported());
+    private static Optional<String> unsupportedModeReason(MemberView member, Cycle cycle) {
+        String modes = String.join(", ", cycle.settings().unsupported());
         return modes.isEmpty() || !member.runsPgregent()
                 ? Optional.empty()
                 : Optional.of(modes + " in the dynamic configuration is not supported by its pgregent version");
     }
 
     /** Returns why the member was unavailable when it was last queried. Applies only while there is no leader. */
-    private static Optional<String> unavailabilityReason(MemberView member, Cycle pass) {
-        return pass.node().peers().answers().stream()
+    private static Optional<String> unavailabilityReason(MemberView member, Cycle cycle) {
+        return cycle.node().peers().answers().stream()
                 .filter(answer ->
-                        pass.cluster().leader().isEmpty() && answer.name().equals(member.name()))
+                        cycle.cluster().leader().isEmpty() && answer.name().equals(member.name()))
                 .findFirst()
                 .flatMap(answer -> Eligibility.checkAvailability(Candidate.of(answer)))
                 .map(objection -> "it is " + objection.memberPhrase());
     }
 
-    private static String eligibilityReason(MemberView member, Cycle pass) {
-        long lag = Eligibility.lag(Candidate.of(member), pass.cluster());
-        String merit = lag == 0
+    private static String eligibilityReason(MemberView member, Cycle cycle) {
+        long lag = Eligibility.lag(Candidate.of(member), cycle.cluster());
+        String reason = lag == 0
                 ? "it has all WAL up to the leader's last published position"
                 : "it is only " + lag + " bytes behind";
         // Mention any eligible member with a higher failover_priority, because it wins at an equal WAL position.
-        return pass.cluster().members().stream()
+        return cycle.cluster().members().stream()
                 .filter(other -> other.tags().failoverPriority() > member.tags().failoverPriority()
-                        && ineligibilityReason(other, pass).isEmpty())
+                        && ineligibilityReason(other, cycle).isEmpty())
                 .findFirst()
-                .map(other -> merit + ", but " + other.name() + " has a higher failover_priority")
-                .orElse(merit);
+                .map(other -> reason + ", but " + other.name() + " has a higher failover_priority")
+                .orElse(reason);
     }
 }

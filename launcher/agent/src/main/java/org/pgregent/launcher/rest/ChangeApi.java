@@ -22,7 +22,7 @@ final class ChangeApi {
     private static final Set<String> WITHOUT_BODY =
             Set.of("DELETE switchover", "DELETE restart", "POST reload", "POST sigterm");
 
-    /** Any request that is listed neither here nor in WITHOUT_BODY needs a non-empty JSON object as its body. */
+    /** The requests whose body is optional. Other requests that have a body need a non-empty JSON object. */
     private static final Set<String> BODY_OPTIONAL = Set.of("POST restart", "POST reinitialize");
 
     private final AccessControl access;
@@ -44,20 +44,20 @@ final class ChangeApi {
 
     /** Reads the body only after authorizing the caller. May block until the operation has finished. */
     Reply change(String method, String path, Caller caller, Body body) throws IOException, InterruptedException {
-        String what = method + " " + RestApi.firstSegment(path);
-        Optional<RequestAction> action = actionFor(what);
+        String endpoint = method + " " + RestApi.firstSegment(path);
+        Optional<RequestAction> action = actionFor(endpoint);
         if (action.isEmpty()) {
             return Reply.unsupported(method);
         }
         Optional<Reply> refusal =
-                what.equals("POST failsafe") ? access.refusalOfFailsafe(caller) : access.refusal(caller);
+                endpoint.equals("POST failsafe") ? access.refusalOfFailsafe(caller) : access.refusal(caller);
         if (refusal.isPresent()) {
             return refusal.get();
         }
-        if (WITHOUT_BODY.contains(what)) {
+        if (WITHOUT_BODY.contains(endpoint)) {
             return action.get().run(Map.of());
         }
-        boolean optional = BODY_OPTIONAL.contains(what);
+        boolean optional = BODY_OPTIONAL.contains(endpoint);
         Optional<String> text = body.read().or(() -> optional ? Optional.of("{}") : Optional.empty());
         if (text.isEmpty()) {
             return Reply.page(411, "Length Required");
@@ -67,8 +67,8 @@ final class ChangeApi {
         return fields.isEmpty() ? Reply.page(400, "Bad Request") : action.get().run(fields.get());
     }
 
-    private Optional<RequestAction> actionFor(String what) {
-        return switch (what) {
+    private Optional<RequestAction> actionFor(String endpoint) {
+        return switch (endpoint) {
             case "POST switchover" -> Optional.of(fields -> handovers.submit("switchover", fields));
             case "POST failover" -> Optional.of(fields -> handovers.submit("failover", fields));
             case "DELETE switchover" -> Optional.of(fields -> handovers.cancel());

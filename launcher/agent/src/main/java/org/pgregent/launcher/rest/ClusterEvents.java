@@ -13,7 +13,7 @@ final class ClusterEvents {
 
     private ClusterEvents() {}
 
-    static Map<String, String> of(Cycle pass, NodeStatus status) {
+    static Map<String, String> of(Cycle cycle, NodeStatus status) {
         Map<String, Object> node = new LinkedHashMap<>();
         node.put("name", status.name().value());
         node.put("state", status.state());
@@ -22,14 +22,14 @@ final class ClusterEvents {
         status.postgres().wal().timeline().map(Timeline::number).ifPresent(number -> node.put("timeline", number));
 
         Map<String, Object> members = new LinkedHashMap<>();
-        pass.cluster().members().forEach(member -> members.put(member.name().value(), member(member)));
+        cycle.cluster().members().forEach(member -> members.put(member.name().value(), member(member)));
         Map<String, Object> cluster = new LinkedHashMap<>();
         cluster.put("scope", status.scope());
         cluster.put(
                 "leader",
-                pass.cluster().leader().map(leader -> leader.name().value()).orElse(null));
+                cycle.cluster().leader().map(leader -> leader.name().value()).orElse(null));
         cluster.put("pause", status.paused());
-        cluster.put("dcs_reachable", pass.cluster().reachable());
+        cluster.put("dcs_reachable", cycle.cluster().reachable());
         cluster.put("members", members);
 
         Map<String, String> events = new LinkedHashMap<>();

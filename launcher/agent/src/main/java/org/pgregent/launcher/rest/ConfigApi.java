@@ -56,8 +56,8 @@ public final class ConfigApi {
         this.waker = waker;
     }
 
-    /** Merges the change into the configuration. {@code login} is true if the caller authenticated. */
-    Reply patch(Map<String, Object> change, boolean login) {
+    /** Merges the change into the dynamic configuration. */
+    Reply patch(Map<String, Object> change, boolean authenticated) {
         Optional<Versioned<DynamicConfig>> before;
         try {
             before = read().filter(config -> !config.value().document().isEmpty());
@@ -71,7 +71,7 @@ public final class ConfigApi {
         if (after.equals(before.get().value())) {
             return Reply.json(200, after.document());
         }
-        Optional<Reply> refusal = refusal(before, after, login);
+        Optional<Reply> refusal = refusal(before, after, authenticated);
         if (refusal.isPresent()) {
             return refusal.get();
         }
@@ -87,12 +87,12 @@ public final class ConfigApi {
         return Reply.json(200, after.document());
     }
 
-    /** Replaces the whole configuration unconditionally. {@code login} is true if the caller authenticated. */
-    Reply put(Map<String, Object> document, boolean login) {
+    /** Replaces the whole configuration unconditionally. */
+    Reply put(Map<String, Object> document, boolean authenticated) {
         DynamicConfig after = new DynamicConfig(document);
         try {
             Optional<Versioned<DynamicConfig>> before = read();
-            Optional<Reply> refusal = refusal(before, after, login);
+            Optional<Reply> refusal = refusal(before, after, authenticated);
             if (refusal.isPresent()) {
                 return refusal.get();
             }
@@ -107,10 +107,10 @@ public final class ConfigApi {
     }
 
     private static Optional<Reply> refusal(
-            Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean login) {
+            Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean authenticated) {
         DynamicConfig former = before.map(Versioned::value).orElse(new DynamicConfig(Map.of()));
         Optional<String> privilegedKey =
-                login ? Optional.empty() : changedPrivilegedKey(former.document(), after.document(), "");
+                authenticated ? Optional.empty() : changedPrivilegedKey(former.document(), after.document(), "");
         if (privilegedKey.isPresent()) {
             return Optional.of(Reply.text(
                     403,

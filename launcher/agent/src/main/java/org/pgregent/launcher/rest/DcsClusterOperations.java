@@ -88,10 +88,10 @@ public final class DcsClusterOperations implements ClusterOperations {
             return answers.get(QUERY_TIMEOUT.multipliedBy(2).toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-        } catch (ExecutionException | TimeoutException nobodyAnswered) {
+        } catch (ExecutionException | TimeoutException failure) {
             LOG.info(
                     "Could not query the switchover or failover candidates; treating them as unreachable: {}",
-                    nobodyAnswered.toString());
+                    failure.toString());
         }
         return members.stream()
                 .map(member -> PeerAnswer.unreachable(member.name()))

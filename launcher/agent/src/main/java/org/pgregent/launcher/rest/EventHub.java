@@ -36,25 +36,25 @@ final class EventHub implements AutoCloseable {
 
     private final ScheduledExecutorService thread;
     private final Set<EventClient> listeners = new HashSet<>();
-    private volatile int listening;
+    private volatile int listenerCount;
     private Map<String, String> published = Map.of();
 
     EventHub() {
-        ScheduledThreadPoolExecutor one = new ScheduledThreadPoolExecutor(1, work -> {
+        ScheduledThreadPoolExecutor executor = new ScheduledThreadPoolExecutor(1, work -> {
             Thread created = new Thread(work, "rest-events");
             created.setDaemon(true);
             return created;
         });
-        one.scheduleWithFixedDelay(
+        executor.scheduleWithFixedDelay(
                 () -> List.copyOf(listeners).forEach(listener -> listener.send(": still here\n\n")),
                 HEARTBEAT_SECONDS,
                 HEARTBEAT_SECONDS,
                 TimeUnit.SECONDS);
-        thread = one;
+        thread = executor;
     }
 
     int listeners() {
-        return listening;
+        return listenerCount;
     }
 
     /** Takes the current data by event name, and sends the events that changed since the last call. */
@@ -86,7 +86,7 @@ final class EventHub implements AutoCloseable {
             response.getHeaders().put(HttpHeader.CACHE_CONTROL, "no-store");
             EventClient listener = new EventClient(response, callback);
             listeners.add(listener);
-            listening = listeners.size();
+            listenerCount = listeners.size();
             listener.send("retry: 1000\n\n");
             published.forEach((name, data) -> listener.send(event(name, data)));
         });
@@ -148,7 +148,7 @@ final class EventHub implements AutoCloseable {
 
         private void disconnect(Throwable why) {
             if (listeners.remove(this)) {
-                listening = listeners.size();
+                listenerCount = listeners.size();
                 LOG.debug("Closing an event stream: {}", why.toString());
                 callback.failed(why);
             }

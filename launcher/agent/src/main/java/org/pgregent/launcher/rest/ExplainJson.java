@@ -25,25 +25,25 @@ final class ExplainJson {
 
     static Map<String, Object> of(
             NodeStatus node,
-            Optional<Cycle> pass,
+            Optional<Cycle> cycle,
             List<StatusBoard.Change> changes,
-            Map<Kind, LeaderChange> turnovers,
+            Map<Kind, LeaderChange> leaderChanges,
             long nowNanos) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("name", node.name().value());
         json.put("state", node.state());
         json.put("role", node.role().patroniName());
         json.put("leads", node.lock());
-        pass.ifPresent(last -> {
+        cycle.ifPresent(last -> {
             json.put("decision", decision(last));
             json.put("inputs", inputs(last));
             json.put("candidates", CandidatesJson.of(last));
             json.put(
                     "lease_remaining_seconds",
                     last.node().lease().writeRight().leftAt(nowNanos).toMillis() / MILLIS);
-            last.cluster().error().ifPresent(trouble -> json.put("dcs_error", trouble));
-            last.node().postgres().error().ifPresent(trouble -> json.put("postgres_trouble", trouble));
-            last.node().lease().error().ifPresent(trouble -> json.put("lease_trouble", trouble));
+            last.cluster().error().ifPresent(error -> json.put("dcs_error", error));
+            last.node().postgres().error().ifPresent(error -> json.put("postgres_error", error));
+            last.node().lease().error().ifPresent(error -> json.put("lease_error", error));
             last.node()
                     .runningTask()
                     .ifPresent(task -> json.put("task", task.kind().name()));
@@ -56,7 +56,7 @@ final class ExplainJson {
                 json.put("failsafe", FailsafeStatus.explained(last, nowNanos));
             }
         });
-        turnovers.forEach((kind, turnover) -> json.put("last_" + kind.word(), leaderChange(turnover)));
+        leaderChanges.forEach((kind, change) -> json.put("last_" + kind.label(), leaderChange(change)));
         json.put("changes", changes(changes));
         return json;
     }
@@ -76,47 +76,47 @@ final class ExplainJson {
         return json;
     }
 
-    private static Map<String, Object> decision(Cycle pass) {
+    private static Map<String, Object> decision(Cycle cycle) {
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put("action", pass.decision().action().getClass().getSimpleName());
-        json.put("because", pass.decision().because());
-        json.put("rule", pass.decision().rule());
-        json.put("at", StatusJson.time(pass.wall()));
-        json.put("revisit_in_ms", pass.decision().revisitIn().toMillis());
+        json.put("action", cycle.decision().action().getClass().getSimpleName());
+        json.put("because", cycle.decision().because());
+        json.put("rule", cycle.decision().rule());
+        json.put("at", StatusJson.time(cycle.wall()));
+        json.put("revisit_in_ms", cycle.decision().revisitIn().toMillis());
         return json;
     }
 
-    private static Map<String, Object> inputs(Cycle pass) {
-        PostgresView postgres = pass.node().postgres();
+    private static Map<String, Object> inputs(Cycle cycle) {
+        PostgresView postgres = cycle.node().postgres();
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put("dcs_reachable", pass.cluster().reachable());
+        json.put("dcs_reachable", cycle.cluster().reachable());
         json.put(
                 "leader",
-                pass.cluster().leader().map(leader -> leader.name().value()).orElse(null));
-        json.put("pause", pass.settings().paused());
-        json.put("ttl", pass.settings().ttl().toSeconds());
+                cycle.cluster().leader().map(leader -> leader.name().value()).orElse(null));
+        json.put("pause", cycle.settings().paused());
+        json.put("ttl", cycle.settings().ttl().toSeconds());
         json.put("postgres", postgres.process().name().toLowerCase(java.util.Locale.ROOT));
         postgres.wal().timeline().map(Timeline::number).ifPresent(number -> json.put("timeline", number));
         postgres.wal().position().map(Lsn::toString).ifPresent(position -> json.put("position", position));
-        pass.cluster().optime().map(Lsn::toString).ifPresent(optime -> json.put("leader_position", optime));
-        pass.cluster().failover().filter(order -> !order.value().isEmpty()).ifPresent(order -> {
-            Map<String, Object> asked = new LinkedHashMap<>();
-            order.value().leader().ifPresent(name -> asked.put("leader", name));
-            order.value().candidate().ifPresent(name -> asked.put("candidate", name));
-            order.value().scheduledAt().ifPresent(time -> asked.put("scheduled_at", time));
-            json.put("asked_for", asked);
+        cycle.cluster().optime().map(Lsn::toString).ifPresent(optime -> json.put("leader_position", optime));
+        cycle.cluster().failover().filter(request -> !request.value().isEmpty()).ifPresent(request -> {
+            Map<String, Object> requested = new LinkedHashMap<>();
+            request.value().leader().ifPresent(name -> requested.put("leader", name));
+            request.value().candidate().ifPresent(name -> requested.put("candidate", name));
+            request.value().scheduledAt().ifPresent(time -> requested.put("scheduled_at", time));
+            json.put("requested", requested);
         });
         return json;
     }
 
-    private static Map<String, Object> leaderChange(LeaderChange turnover) {
+    private static Map<String, Object> leaderChange(LeaderChange change) {
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put("from", turnover.from());
-        json.put("to", turnover.to());
-        json.put("at", StatusJson.time(turnover.began()));
-        json.put("seconds", turnover.total().toMillis() / MILLIS);
+        json.put("from", change.from());
+        json.put("to", change.to());
+        json.put("at", StatusJson.time(change.began()));
+        json.put("seconds", change.total().toMillis() / MILLIS);
         Map<String, Object> phases = new LinkedHashMap<>();
-        turnover.phases().forEach((phase, time) -> phases.put(phase, time.toMillis() / MILLIS));
+        change.phases().forEach((phase, time) -> phases.put(phase, time.toMillis() / MILLIS));
         json.put("phases", phases);
         return json;
     }

@@ -93,12 +93,12 @@ public final class HandoverApi {
         }
     }
 
-    private Reply submit(Kind asked, FailoverRequest request, ClusterView cluster)
+    private Reply submit(Kind requestedKind, FailoverRequest request, ClusterView cluster)
             throws Refused, InterruptedException {
         Settings settings =
                 Settings.from(cluster.config().map(Versioned::value).orElse(new DynamicConfig(Map.of())), shortestTtl);
-        Optional<String> at = checkRequest(asked, request, settings.paused());
-        Kind kind = asked;
+        Optional<String> at = checkRequest(requestedKind, request, settings.paused());
+        Kind kind = requestedKind;
         if (kind == Kind.FAILOVER && request.leader().isPresent()) {
             LOG.warn("received failover request with leader specified - performing switchover instead");
             kind = Kind.SWITCHOVER;
@@ -110,13 +110,13 @@ public final class HandoverApi {
         if (at.isEmpty()) {
             checkCluster(kind, request, cluster);
         }
-        FailoverRequest order = new FailoverRequest(request.leader(), request.candidate(), at);
+        FailoverRequest submitted = new FailoverRequest(request.leader(), request.candidate(), at);
         Instant requested = operations.wall();
-        refuseIf(!operations.writeFailoverRequest(order), 503, "failed to write failover key into DCS");
+        refuseIf(!operations.writeFailoverRequest(submitted), 503, "failed to write failover key into DCS");
         operations.wake();
         return at.isPresent()
                 ? Reply.text(202, "Switchover scheduled")
-                : await(kind, order, requested, cluster, settings);
+                : await(kind, submitted, requested, cluster, settings);
     }
 
     private static void refuseIf(boolean condition, int status, String text) throws Refused {
@@ -209,7 +209,7 @@ public final class HandoverApi {
     }
 
     /** Polls the DCS until the leader changes, the request is dropped or the wait times out, and reports the result. */
-    private Reply await(Kind kind, FailoverRequest order, Instant requested, ClusterView before, Settings settings)
+    private Reply await(Kind kind, FailoverRequest submitted, Instant requested, ClusterView before, Settings settings)
             throws InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
         for (long second = 0; second < seconds; second++) {
@@ -217,21 +217,22 @@ public final class HandoverApi {
             Optional<ClusterView> now = operations.read();
             Optional<String> leader = now.flatMap(HandoverApi::leader);
             if (leader.isPresent() && !leader.equals(leader(before))) {
-                boolean asAsked = order.candidate().map(leader.get()::equals).orElse(true);
+                boolean isRequestedCandidate =
+                        submitted.candidate().map(leader.get()::equals).orElse(true);
                 return Reply.text(
                         200,
-                        asAsked
+                        isRequestedCandidate
                                 ? "Successfully %s to \"%s\"".formatted(kind.done, leader.get())
                                 : "%s to \"%s\" instead of \"%s\""
                                         .formatted(
                                                 kind.doneTitle,
                                                 leader.get(),
-                                                order.candidate().get()));
+                                                submitted.candidate().get()));
             }
-            boolean emptied = now.map(
+            boolean cleared = now.map(
                             c -> c.failover().map(r -> r.value().isEmpty()).orElse(true))
                     .orElse(false);
-            if (emptied && leader.equals(leader(before)) && leader.isPresent()) {
+            if (cleared && leader.equals(leader(before)) && leader.isPresent()) {
                 return Reply.text(
                         503,
                         kind.title + " failed"

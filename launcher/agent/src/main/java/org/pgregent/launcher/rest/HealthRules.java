@@ -89,9 +89,10 @@ final class HealthRules {
 
     private static boolean tagsMatch(Map<String, String> query, NodeStatus node) {
         return query.entrySet().stream()
-                .filter(asked -> asked.getKey().startsWith("tag_"))
-                .allMatch(asked -> asked.getValue()
-                        .equals(text(node.tags().get(asked.getKey().substring("tag_".length())))));
+                .filter(parameter -> parameter.getKey().startsWith("tag_"))
+                .allMatch(parameter -> parameter
+                        .getValue()
+                        .equals(text(node.tags().get(parameter.getKey().substring("tag_".length())))));
     }
 
     private static String text(Object tag) {
@@ -126,7 +127,7 @@ final class HealthRules {
         return code(position.behind(node.leaderPosition()) <= allowed);
     }
 
-    private static int code(boolean well) {
-        return well ? OK : UNAVAILABLE;
+    private static int code(boolean healthy) {
+        return healthy ? OK : UNAVAILABLE;
     }
 }

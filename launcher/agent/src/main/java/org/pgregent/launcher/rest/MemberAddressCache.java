@@ -21,7 +21,7 @@ final class MemberAddressCache {
     private static final Pattern NUMERIC = Pattern.compile("[0-9.]+|.*:.*");
 
     private record Lookup(CompletableFuture<List<InetAddress>> answer, long beganNanos) {
-        boolean isOver() {
+        boolean isExpired() {
             return answer.isDone() && System.nanoTime() - beganNanos > CACHE_TTL.toNanos();
         }
     }
@@ -35,7 +35,7 @@ final class MemberAddressCache {
             return resolved(host);
         }
         Lookup lookup =
-                lookups.compute(host, (name, before) -> before == null || before.isOver() ? begin(name) : before);
+                lookups.compute(host, (name, before) -> before == null || before.isExpired() ? begin(name) : before);
         List<InetAddress> before = known.get(host);
         return before != null
                 ? before
@@ -62,7 +62,7 @@ final class MemberAddressCache {
     private static List<InetAddress> resolved(String host) {
         try {
             return List.of(InetAddress.getAllByName(host));
-        } catch (UnknownHostException nobody) {
+        } catch (UnknownHostException unresolved) {
             return List.of();
         }
     }

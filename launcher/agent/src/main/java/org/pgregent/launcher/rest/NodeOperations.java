@@ -10,7 +10,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeRequest;
 
-/** The local agent as the REST API needs it. Settings are those of the last HA cycle. Thread-safe. */
+/** The REST API's interface to the local agent. Settings are those of the last HA cycle. Thread-safe. */
 interface NodeOperations {
 
     boolean paused();
@@ -18,7 +18,7 @@ interface NodeOperations {
     Duration startTimeout();
 
     /** Submits a request to the agent and waits for the answer. On timeout, withdraws the request and returns empty. */
-    Optional<Answer> submit(NodeRequest order, Duration atMost) throws InterruptedException;
+    Optional<Answer> submit(NodeRequest request, Duration timeout) throws InterruptedException;
 
     /** Reloads this node's configuration asynchronously. */
     void reload();

@@ -104,10 +104,10 @@ public final class OperationsApi {
 
     /** Requests a reinit and replies as soon as it has started. */
     Reply reinitialize(Map<String, Object> body) throws InterruptedException {
-        NodeRequest.Reinitialize order = new NodeRequest.Reinitialize(flag(body, "force"), flag(body, "from_leader"));
+        NodeRequest.Reinitialize request = new NodeRequest.Reinitialize(flag(body, "force"), flag(body, "from_leader"));
         // Log only the parsed flags, because other fields of the body could contain a password.
-        LOG.info("received reinitialize request: {}", order);
-        return reply(node.submit(order, ANSWER_TIMEOUT), 200, 503);
+        LOG.info("received reinitialize request: {}", request);
+        return reply(node.submit(request, ANSWER_TIMEOUT), 200, 503);
     }
 
     private static boolean flag(Map<String, Object> body, String key) {

@@ -44,7 +44,7 @@ final class RegentApi {
         this.leaderChanges = new LeaderChangeTimings(name);
         board.onCycle(leaderChanges::onCycle);
         board.onCycle(decisions::onCycle);
-        board.onCycle(pass -> events.publish(ClusterEvents.of(pass, status.apply(pass))));
+        board.onCycle(cycle -> events.publish(ClusterEvents.of(cycle, status.apply(cycle))));
     }
 
     EventHub events() {

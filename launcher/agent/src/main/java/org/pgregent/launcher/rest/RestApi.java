@@ -60,8 +60,8 @@ public final class RestApi {
 
         /** Creates the 501 reply. Do not change its text: the command-line client searches the body for it. */
         static Reply unsupported(String method) {
-            String word = method.chars().allMatch(Character::isLetter) ? method : "?";
-            return page(501, "Unsupported method ('" + word + "')", "<p>Server does not support this operation</p>");
+            String name = method.chars().allMatch(Character::isLetter) ? method : "?";
+            return page(501, "Unsupported method ('" + name + "')", "<p>Server does not support this operation</p>");
         }
 
         boolean isPage() {
@@ -105,7 +105,7 @@ public final class RestApi {
                 clock,
                 access,
                 meters,
-                pass -> status(Optional.of(pass), pass.node().postgres()));
+                cycle -> status(Optional.of(cycle), cycle.node().postgres()));
         this.changes = new ChangeApi(access, handovers, configuration, operations);
         this.local = local;
         this.board = board;
@@ -155,7 +155,7 @@ public final class RestApi {
         if (first.equals("liveness")) {
             // Use the status from the last HA cycle: the agent's liveness must not depend on a query that may hang.
             PostgresView seen = board.last()
-                    .map(pass -> pass.node().postgres())
+                    .map(cycle -> cycle.node().postgres())
                     .orElse(PostgresView.of(PostgresView.DataDir.EMPTY, PostgresView.Process.STOPPED));
             return Reply.bare(HealthRules.liveness(status(board.last(), seen)));
         }
@@ -204,8 +204,8 @@ public final class RestApi {
         return status(board.last(), postgres.get());
     }
 
-    private NodeStatus status(Optional<Cycle> pass, PostgresView seen) {
-        return NodeStatus.of(local, pass, seen, clock.monotonicNanos(), clock.wall(), startedNanos);
+    private NodeStatus status(Optional<Cycle> cycle, PostgresView seen) {
+        return NodeStatus.of(local, cycle, seen, clock.monotonicNanos(), clock.wall(), startedNanos);
     }
 
     /** Reads the cluster state from the DCS. The result is cached for one second to limit the load on the DCS. */

@@ -34,7 +34,7 @@ final class RestListener {
     private final ServerConnector connector;
     private final NetworkConnectionLimit limit;
 
-    RestListener(Server server, RestConfig config, RequestReadTimeout slow) throws IOException {
+    RestListener(Server server, RestConfig config, RequestReadTimeout readTimeout) throws IOException {
         this.server = server;
         this.config = config;
         HttpConfiguration http = new HttpConfiguration();
@@ -57,7 +57,7 @@ final class RestListener {
         connector.setAcceptQueueSize(Math.max(config.backlog(), BACKLOG_MIN));
         connector.setIdleTimeout(IDLE.toMillis());
         connector.setReuseAddress(true);
-        connector.addBean(slow);
+        connector.addBean(readTimeout);
         limit = new NetworkConnectionLimit(CONNECTIONS_MAX, connector);
     }
 

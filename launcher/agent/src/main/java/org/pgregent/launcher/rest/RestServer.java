@@ -23,17 +23,17 @@ public final class RestServer implements AutoCloseable {
 
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(30);
 
-    /** How long to retry binding a busy port. The longer RELEASE_OURS is for a port this server just closed. */
-    private static final Duration RELEASE = Duration.ofSeconds(1);
+    /** How long to retry binding a port that is in use. */
+    private static final Duration BIND_TIMEOUT = Duration.ofSeconds(1);
 
-    private static final Duration RELEASE_OURS = Duration.ofSeconds(30);
-    private static final Duration RELEASE_POLL = Duration.ofMillis(20);
+    private static final Duration OWN_PORT_BIND_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration BIND_RETRY_INTERVAL = Duration.ofMillis(20);
 
     private final Server server;
     private final RestApi api;
     private final ApiHandler handler;
-    private final RequestReadTimeout slow;
-    private final ScheduledExecutorService clock;
+    private final RequestReadTimeout requestTimeout;
+    private final ScheduledExecutorService scheduler;
     private RestListener listener;
 
     public static RestServer start(RestConfig config, RestApi api) throws IOException {
@@ -58,7 +58,7 @@ public final class RestServer implements AutoCloseable {
 
     public synchronized void serveAll() throws IOException {
         handler.answerOnlyFailsafe(false);
-        openAfterClose(listener, RELEASE_OURS);
+        openAfterClose(listener, OWN_PORT_BIND_TIMEOUT);
     }
 
     private static RestServer start(RestConfig config, RestServer rest) throws IOException {
@@ -85,17 +85,17 @@ public final class RestServer implements AutoCloseable {
         errors.setShowCauses(false);
         errors.setShowOrigin(false);
         server.setErrorHandler(errors);
-        slow = new RequestReadTimeout(readTimeout);
-        handler = new ApiHandler(api, config, slow);
+        requestTimeout = new RequestReadTimeout(readTimeout);
+        handler = new ApiHandler(api, config, requestTimeout);
         server.setHandler(handler);
-        listener = new RestListener(server, config, slow);
-        clock = new ScheduledThreadPoolExecutor(1, work -> {
+        listener = new RestListener(server, config, requestTimeout);
+        scheduler = new ScheduledThreadPoolExecutor(1, work -> {
             Thread thread = new Thread(work, "rest-clock");
             thread.setDaemon(true);
             return thread;
         });
         long every = Math.max(1, readTimeout.toMillis() / 10);
-        clock.scheduleWithFixedDelay(slow::closeExpired, every, every, TimeUnit.MILLISECONDS);
+        scheduler.scheduleWithFixedDelay(requestTimeout::closeExpired, every, every, TimeUnit.MILLISECONDS);
     }
 
     /**
@@ -105,7 +105,7 @@ public final class RestServer implements AutoCloseable {
     public synchronized boolean reconfigure(RestConfig config) {
         try {
             if (!listener.serves(config)) {
-                listen(new RestListener(server, config, slow));
+                listen(new RestListener(server, config, requestTimeout));
             }
         } catch (IOException e) {
             LOG.error("Keeping the previous REST API configuration: {}", e.getMessage());
@@ -119,20 +119,20 @@ public final class RestServer implements AutoCloseable {
     /** Replaces the listener. The old one is closed first, because both may use the same port. */
     private void listen(RestListener next) throws IOException {
         RestListener before = listener;
-        int ours = before.port();
+        int currentPort = before.port();
         before.close();
         try {
-            openAfterClose(next, next.usesPort(ours) ? RELEASE_OURS : RELEASE);
+            openAfterClose(next, next.usesPort(currentPort) ? OWN_PORT_BIND_TIMEOUT : BIND_TIMEOUT);
             listener = next;
         } catch (IOException e) {
-            openAfterClose(before, RELEASE_OURS);
+            openAfterClose(before, OWN_PORT_BIND_TIMEOUT);
             throw e;
         }
     }
 
     /** Opens the listener with retries, because a closed port stays bound until its acceptor thread has woken up. */
-    private static void openAfterClose(RestListener next, Duration release) throws IOException {
-        long end = System.nanoTime() + release.toNanos();
+    private static void openAfterClose(RestListener next, Duration timeout) throws IOException {
+        long deadline = System.nanoTime() + timeout.toNanos();
         while (true) {
             try {
                 next.open();
@@ -140,10 +140,10 @@ public final class RestServer implements AutoCloseable {
             } catch (IOException taken) {
                 // Retry only "address in use". Other errors, such as a non-local address, are permanent.
                 boolean mayBeFreeSoon = String.valueOf(taken.getMessage()).contains("in use");
-                if (!mayBeFreeSoon || System.nanoTime() - end > 0) {
+                if (!mayBeFreeSoon || System.nanoTime() - deadline > 0) {
                     throw taken;
                 }
-                LockSupport.parkNanos(RELEASE_POLL.toNanos());
+                LockSupport.parkNanos(BIND_RETRY_INTERVAL.toNanos());
             }
         }
     }
@@ -154,7 +154,7 @@ public final class RestServer implements AutoCloseable {
 
     @Override
     public synchronized void close() {
-        clock.shutdownNow();
+        scheduler.shutdownNow();
         handler.close();
         api.regentApi().events().close();
         listener.close();

@@ -19,7 +19,7 @@ import org.pgregent.launcher.rest.status.SyncStatus;
 final class StatusJson {
 
     /** As in Patroni, logger_queue_size is reported only if more log lines than this are queued. */
-    private static final int USUALLY_WAITING = 2;
+    private static final int LOG_QUEUE_THRESHOLD = 2;
 
     private StatusJson() {}
 
@@ -86,7 +86,7 @@ final class StatusJson {
 
     static Map<String, Object> of(NodeStatus node, LogBacklog log) {
         Map<String, Object> json = of(node);
-        if (log.waiting() > USUALLY_WAITING) {
+        if (log.waiting() > LOG_QUEUE_THRESHOLD) {
             json.put("logger_queue_size", log.waiting());
         }
         if (log.lost() > 0) {

@@ -35,8 +35,8 @@ final class TolerantHttp extends HttpConnectionFactory {
         HttpConnection connection = new HttpConnection(getHttpConfiguration(), connector, endPoint) {
             @Override
             protected HttpParser newHttpParser(HttpCompliance compliance) {
-                HttpParser usual = super.newHttpParser(compliance);
-                HttpParser.RequestHandler requests = (HttpParser.RequestHandler) usual.getHandler();
+                HttpParser standard = super.newHttpParser(compliance);
+                HttpParser.RequestHandler requests = (HttpParser.RequestHandler) standard.getHandler();
                 return new Parser(new NamedHost(requests), getHttpConfiguration(), compliance);
             }
         };
@@ -112,9 +112,9 @@ final class TolerantHttp extends HttpConnectionFactory {
     private static final class Parser extends HttpParser {
 
         /** The message of Jetty's error for a missing Host header. Parsing can be resumed after this error. */
-        private static final String REFUSAL = "No Host";
+        private static final String NO_HOST_ERROR = "No Host";
 
-        private static final byte[] MISSING = "Host: localhost\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
+        private static final byte[] DEFAULT_HOST_HEADER = "Host: localhost\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
 
         Parser(RequestHandler handler, HttpConfiguration config, HttpCompliance compliance) {
             super(handler, config.getRequestHeaderSize(), compliance);
@@ -126,8 +126,8 @@ final class TolerantHttp extends HttpConnectionFactory {
             try {
                 return super.parseFields(buffer);
             } catch (HttpException.RuntimeException e) {
-                if (REFUSAL.equals(e.getReason())) {
-                    return super.parseFields(ByteBuffer.wrap(MISSING));
+                if (NO_HOST_ERROR.equals(e.getReason())) {
+                    return super.parseFields(ByteBuffer.wrap(DEFAULT_HOST_HEADER));
                 }
                 throw e;
             }

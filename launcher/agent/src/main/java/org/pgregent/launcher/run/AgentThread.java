@@ -38,8 +38,8 @@ final class AgentThread {
             LOG.error("The agent thread was interrupted; exiting with code 1");
             Thread.currentThread().interrupt();
             return 1;
-        } catch (RuntimeException | Error broken) {
-            fault.accept(broken);
+        } catch (RuntimeException | Error failure) {
+            fault.accept(failure);
             return 1;
         }
     }

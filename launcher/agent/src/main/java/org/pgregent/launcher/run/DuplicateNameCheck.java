@@ -60,7 +60,7 @@ final class DuplicateNameCheck {
 
         default void afterFailure() throws InterruptedException {}
 
-        /** Called after the DCS was read. Must close the REST port, or the name check would reach this very agent. */
+        /** Called after the DCS was read. Must close the REST port, or this agent would detect itself as a duplicate. */
         default void afterSuccess() {}
     }
 

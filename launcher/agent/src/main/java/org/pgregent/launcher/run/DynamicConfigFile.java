@@ -47,23 +47,23 @@ public final class DynamicConfigFile {
      * Saves the dynamic configuration if it changed and the data directory is valid. A failure is only logged, because
      * the running agent does not need the file.
      */
-    void save(StatusBoard.Cycle pass) {
-        Optional<Map<String, Object>> now = pass.cluster()
+    void save(StatusBoard.Cycle cycle) {
+        Optional<Map<String, Object>> now = cycle.cluster()
                 .config()
                 .map(config -> config.value().document())
                 .filter(document -> !document.isEmpty());
         if (now.isEmpty()
                 || now.equals(written)
-                || pass.node().postgres().dataDir() != DataDir.PRESENT
-                || pass.node().runningTask().isPresent()) {
+                || cycle.node().postgres().dataDir() != DataDir.PRESENT
+                || cycle.node().runningTask().isPresent()) {
             return;
         }
-        Path draft = file.resolveSibling(file.getFileName() + ".new");
+        Path tempFile = file.resolveSibling(file.getFileName() + ".new");
         try {
-            Files.deleteIfExists(draft);
-            Files.createFile(draft, PosixFilePermissions.asFileAttribute(PRIVATE));
-            Files.writeString(draft, Json.spaced(now.get()));
-            Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
+            Files.deleteIfExists(tempFile);
+            Files.createFile(tempFile, PosixFilePermissions.asFileAttribute(PRIVATE));
+            Files.writeString(tempFile, Json.spaced(now.get()));
+            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
             LOG.warn(
                     "Cannot save a copy of the dynamic configuration to {}; will retry at its next change: {}",

@@ -28,7 +28,7 @@ public final class EmbeddedNode {
         Document document = source.read();
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
         this.node = new Node(LauncherConfig.parse(document, catalog), catalog, source, next -> {});
-        node.onPass(watcher);
+        node.onCycle(watcher);
     }
 
     /** Creates the node. {@code watcher} runs after each HA cycle; it must return quickly and must not throw. */

@@ -34,9 +34,9 @@ final class FaultHandler implements Consumer<Throwable> {
     }
 
     @Override
-    public void accept(Throwable broken) {
+    public void accept(Throwable failure) {
         try {
-            LOG.error("The agent exits after an internal error and must be started again", broken);
+            LOG.error("The agent exits after an internal error and must be started again", failure);
         } finally {
             stopIfUnguarded();
         }

@@ -20,8 +20,8 @@ final class ManagedPostmaster {
         this.file = file;
     }
 
-    void save(StatusBoard.Cycle pass) {
-        Optional<String> now = pass.node().postgres().postmasterId();
+    void save(StatusBoard.Cycle cycle) {
+        Optional<String> now = cycle.node().postgres().postmasterId();
         if (now.isEmpty() || now.equals(saved)) {
             return;
         }
@@ -55,7 +55,7 @@ final class ManagedPostmaster {
      * PostgreSQL. The server is meant to keep running, and Patroni may take it over.
      */
     void forgetIfPaused(Optional<StatusBoard.Cycle> last) {
-        if (!last.map(pass -> pass.settings().paused()).orElse(false)) {
+        if (!last.map(cycle -> cycle.settings().paused()).orElse(false)) {
             return;
         }
         try {

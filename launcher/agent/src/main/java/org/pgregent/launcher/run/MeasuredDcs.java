@@ -47,16 +47,16 @@ final class MeasuredDcs implements Dcs {
             throw e;
         } catch (RuntimeException e) {
             meter.failed();
-            String what = "the DCS client failed: " + e;
+            String message = "the DCS client failed: " + e;
             // Log a repeated error only once, because it may recur on every call.
-            if (!what.equals(lastLoggedError)) {
-                lastLoggedError = what;
+            if (!message.equals(lastLoggedError)) {
+                lastLoggedError = message;
                 LOG.error(
                         "Unexpected exception from the DCS client; treating the request as failed: {}",
                         e.toString(),
                         e);
             }
-            throw new DcsIndeterminateException(what, e);
+            throw new DcsIndeterminateException(message, e);
         } finally {
             meter.done(started);
         }

@@ -67,7 +67,7 @@ public final class Node implements NodeLifecycle {
     }
 
     /** Registers a callback for each HA cycle; see {@link StatusBoard#onCycle}. Must be called before {@link #run}. */
-    void onPass(Consumer<StatusBoard.Cycle> watcher) {
+    void onCycle(Consumer<StatusBoard.Cycle> watcher) {
         watchers.add(watcher);
     }
 
@@ -166,7 +166,7 @@ public final class Node implements NodeLifecycle {
         agent.set(created);
         watchers.forEach(created.statusBoard()::onCycle);
         created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
-        created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onPass);
+        created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class)) {
             LOG.debug("Created the service registration {}", services);
             requireValidCredentials(postgres);
@@ -180,9 +180,9 @@ public final class Node implements NodeLifecycle {
             if (stopping.get()) {
                 created.requestShutdown();
             }
-            Meters.Meter passes = injector.getInstance(Meters.class).cycles();
+            Meters.Meter cycleMeter = injector.getInstance(Meters.class).cycles();
             int code = new AgentThread(
-                            () -> runCycle(created, passes),
+                            () -> runCycle(created, cycleMeter),
                             created::exitCode,
                             waker,
                             injector.getInstance(FaultHandler.class))
@@ -230,16 +230,16 @@ public final class Node implements NodeLifecycle {
         changed = Optional.of(next);
         reloadListener.accept(next);
         injector.getInstance(GuardProcess.class).use(next.watchdog());
-        boolean reached = Optional.ofNullable(rest.get())
+        boolean restReconfigured = Optional.ofNullable(rest.get())
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
         injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
             ServerConfig server = injector.getInstance(ServerConfig.class);
-            // The HA cycle also changes the agent's settings through ServerConfig, so take that object's lock.
+            // Lock ServerConfig, because the HA cycle uses it concurrently to change the agent's settings.
             synchronized (server) {
-                if (reached) {
+                if (restReconfigured) {
                     running.setApiUrl(next.rest().apiUrl());
                     injector.getInstance(ServiceRegistration.class)
                             .setApiUrl(next.rest().apiUrl());
@@ -262,8 +262,8 @@ public final class Node implements NodeLifecycle {
     @Override
     public boolean keptTheLeaderKey() {
         return Optional.ofNullable(agent.get())
-                .flatMap(ended -> ended.statusBoard().last())
-                .flatMap(pass -> pass.cluster().leader())
+                .flatMap(exited -> exited.statusBoard().last())
+                .flatMap(cycle -> cycle.cluster().leader())
                 .filter(leader -> leader.name().equals(config.name()))
                 .isPresent();
     }

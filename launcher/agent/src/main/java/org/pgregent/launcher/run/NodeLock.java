@@ -29,9 +29,9 @@ final class NodeLock implements AutoCloseable {
     }
 
     static NodeLock acquire(Path stateDir, BooleanSupplier tryAgain) throws ConfigException {
-        Optional<String> obstacle = StateDirectory.accessProblem(stateDir);
-        if (obstacle.isPresent()) {
-            throw new ConfigException("regent.state_dir '" + stateDir + "' " + obstacle.get());
+        Optional<String> problem = StateDirectory.accessProblem(stateDir);
+        if (problem.isPresent()) {
+            throw new ConfigException("regent.state_dir '" + stateDir + "' " + problem.get());
         }
         Path file = stateDir.resolve("agent.lock");
         try {
@@ -57,7 +57,7 @@ final class NodeLock implements AutoCloseable {
     private static boolean tryAcquire(FileChannel channel) throws IOException {
         try {
             return channel.tryLock() != null;
-        } catch (OverlappingFileLockException takenByThisProgram) {
+        } catch (OverlappingFileLockException heldByThisJvm) {
             return false;
         }
     }

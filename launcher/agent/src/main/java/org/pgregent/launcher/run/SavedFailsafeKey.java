@@ -29,8 +29,8 @@ final class SavedFailsafeKey {
         this.file = file;
     }
 
-    void save(StatusBoard.Cycle pass) {
-        FailsafeMap now = pass.cluster().failsafeMap();
+    void save(StatusBoard.Cycle cycle) {
+        FailsafeMap now = cycle.cluster().failsafeMap();
         if (now.apiUrls().isEmpty() || now.equals(saved)) {
             return;
         }

@@ -40,9 +40,9 @@ final class ServiceRegistration implements AutoCloseable {
     private final LocalNode local;
     private final Optional<ServiceRegistry> registry;
     private final ExecutorService thread = Executors.newSingleThreadExecutor(task -> {
-        Thread made = new Thread(task, "service-registration");
-        made.setDaemon(true);
-        return made;
+        Thread created = new Thread(task, "service-registration");
+        created.setDaemon(true);
+        return created;
     });
     private final AtomicReference<Optional<DesiredState>> pending = new AtomicReference<>(Optional.empty());
     private final String name;
@@ -87,12 +87,12 @@ final class ServiceRegistration implements AutoCloseable {
     }
 
     /** Called on the agent thread after each HA cycle. It does not block or call the DCS. */
-    void onPass(StatusBoard.Cycle pass) {
+    void onCycle(StatusBoard.Cycle cycle) {
         if (registry.isPresent()) {
             update(
-                    MemberFields.state(pass.node()),
-                    MemberFields.role(pass.node().postgres()).patroniName(),
-                    pass.settings().ttl());
+                    MemberFields.state(cycle.node()),
+                    MemberFields.role(cycle.node().postgres()).patroniName(),
+                    cycle.settings().ttl());
         }
     }
 
@@ -167,13 +167,13 @@ final class ServiceRegistration implements AutoCloseable {
     }
 
     private void send(DesiredState desired) throws DcsException {
-        ServiceRegistry list = registry.orElseThrow();
+        ServiceRegistry catalog = registry.orElseThrow();
         if (desired.service().isPresent()) {
             LOG.info("Register service {}, params {}", name, desired.service().get());
-            list.register(desired.service().get(), CALL_TIMEOUT);
+            catalog.register(desired.service().get(), CALL_TIMEOUT);
         } else {
             LOG.info("Deregister service {}", id());
-            list.deregister(id(), CALL_TIMEOUT);
+            catalog.deregister(id(), CALL_TIMEOUT);
         }
     }
 

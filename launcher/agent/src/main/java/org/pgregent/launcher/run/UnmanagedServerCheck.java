@@ -11,8 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Until the HA loop can start, checks a primary that the previous agent left running. Its lease may expire, so this
- * class stops it, unless the guard (a separate fencing process) is already set to kill it on expiry.
+ * Supervises a primary that the previous agent left running, until the HA loop starts. Nothing renews its lease, so the primary is stopped, unless the guard (a separate fencing process) will kill it when the lease expires.
  */
 final class UnmanagedServerCheck {
 
@@ -22,14 +21,14 @@ final class UnmanagedServerCheck {
 
     private final Postgres postgres;
     private final Guard guard;
-    private final ManagedPostmaster own;
+    private final ManagedPostmaster managed;
     private final Settings lastKnown;
 
-    /** The check stops only the postmaster recorded in {@code own}, and does nothing in maintenance mode. */
-    UnmanagedServerCheck(Postgres postgres, Guard guard, ManagedPostmaster own, Settings lastKnown) {
+    /** The check stops only the postmaster recorded in {@code managed}, and does nothing in maintenance mode. */
+    UnmanagedServerCheck(Postgres postgres, Guard guard, ManagedPostmaster managed, Settings lastKnown) {
         this.postgres = postgres;
         this.guard = guard;
-        this.own = own;
+        this.managed = managed;
         this.lastKnown = lastKnown;
     }
 
@@ -50,7 +49,7 @@ final class UnmanagedServerCheck {
             return;
         }
         PostgresView server = postgres.observe(CHECK_TIMEOUT);
-        if (!own.matches(server.postmasterId()) || !(server.mayBeWritable() || postgres.isPromotionRequested())) {
+        if (!managed.matches(server.postmasterId()) || !(server.mayBeWritable() || postgres.isPromotionRequested())) {
             return;
         }
         if (!guard.observe().alive() && !guard.ensure(CHECK_TIMEOUT)) {

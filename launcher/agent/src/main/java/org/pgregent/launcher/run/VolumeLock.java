@@ -16,8 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Prevents two pods from using one data directory. After a pod is force-deleted, its replacement starts while it still
- * runs, and postmaster.pid does not protect across containers.
+ * Prevents two pods from using one data directory. A force-deleted pod may still run when its replacement starts, and postmaster.pid does not work across containers.
  *
  * <p>{@link NodeLock} is released when the agent exits, and its file may be outside the shared volume. A lock file in
  * the data directory would break initdb. This class therefore locks a directory. Java cannot do that, so a shell
@@ -60,10 +59,10 @@ final class VolumeLock implements AutoCloseable {
      * would delay its restart by 10 s or more, possibly leaving the cluster without a primary.
      */
     static BooleanSupplier retryPolicy(BooleanSupplier cancelled) {
-        long end = System.nanoTime() + PREVIOUS_POD_TIMEOUT.toNanos();
+        long deadline = System.nanoTime() + PREVIOUS_POD_TIMEOUT.toNanos();
         AtomicBoolean logged = new AtomicBoolean();
         return () -> {
-            if (!isInAPod() || cancelled.getAsBoolean() || System.nanoTime() - end > 0) {
+            if (!isInAPod() || cancelled.getAsBoolean() || System.nanoTime() - deadline > 0) {
                 return false;
             }
             if (!logged.getAndSet(true)) {

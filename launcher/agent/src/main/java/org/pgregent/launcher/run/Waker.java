@@ -23,10 +23,10 @@ final class Waker implements Runnable {
         }
     }
 
-    void await(Duration atMost) throws InterruptedException {
+    void await(Duration timeout) throws InterruptedException {
         lock.lock();
         try {
-            long left = atMost.toNanos();
+            long left = timeout.toNanos();
             while (!pending && left > 0) {
                 left = woken.awaitNanos(left);
             }

@@ -128,11 +128,11 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     Dcs dcs(LocalNode local, Meters meters) throws DcsException, IOException {
-        LauncherConfig.DcsSection store = config.dcs();
-        Dcs dcs = store.provider()
+        LauncherConfig.DcsSection section = config.dcs();
+        Dcs dcs = section.provider()
                 .connect(new DcsConfig(
-                        store.section(),
-                        store.settings(),
+                        section.section(),
+                        section.settings(),
                         config.name().value(),
                         config.regent().privateDirectory("store"),
                         lastKnown(local).ttl()));
@@ -143,10 +143,10 @@ final class Wiring extends AbstractModule {
     @Singleton
     DuplicateNameCheck duplicateName(Dcs dcs, LocalNode local, HttpPeers peers, Waker waker) {
         // Log "etcd" for both the etcd and the etcd3 section, because that is the name operators know.
-        String store =
+        String dcsType =
                 config.dcs().section().equals("etcd3") ? "etcd" : config.dcs().section();
         return new DuplicateNameCheck(
-                store,
+                dcsType,
                 dcs,
                 lastKnown(local).retryTimeout(),
                 new ClusterLayout(local.basePath()),
@@ -163,15 +163,16 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    ManagedPostmaster ownServer() throws IOException {
+    ManagedPostmaster managedPostmaster() throws IOException {
         return new ManagedPostmaster(
                 config.regent().privateDirectory("launcher").resolve("server"));
     }
 
     @Provides
     @Singleton
-    UnmanagedServerCheck leftRunning(LocalNode local, Postgres postgres, Guard deadman, ManagedPostmaster localConfig) {
-        return new UnmanagedServerCheck(postgres, deadman, localConfig, lastKnown(local));
+    UnmanagedServerCheck unmanagedServerCheck(
+            LocalNode local, Postgres postgres, Guard guard, ManagedPostmaster postmaster) {
+        return new UnmanagedServerCheck(postgres, guard, postmaster, lastKnown(local));
     }
 
     static Settings lastKnown(LocalNode local) {
@@ -192,7 +193,7 @@ final class Wiring extends AbstractModule {
             LocalNode local,
             Dcs dcs,
             Postgres postgres,
-            GuardProcess deadman,
+            GuardProcess guard,
             Peers peers,
             HttpFailsafe failsafe,
             Clock clock,
@@ -200,14 +201,14 @@ final class Wiring extends AbstractModule {
             PgPostgres server,
             Waker waker,
             DynamicConfigFile cached,
-            ManagedPostmaster localConfig,
+            ManagedPostmaster postmaster,
             ServiceRegistration services) {
         Agent agent = new Agent(
                 local,
                 new Ports(
                         dcs,
                         postgres,
-                        deadman,
+                        guard,
                         peers,
                         failsafe,
                         clock,
@@ -216,11 +217,11 @@ final class Wiring extends AbstractModule {
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
         agent.statusBoard()
-                .onCycle(pass -> deadman.onCycle(pass.settings(), pass.node().mayBeWritable()));
+                .onCycle(cycle -> guard.onCycle(cycle.settings(), cycle.node().mayBeWritable()));
         agent.statusBoard().onCycle(cached::save);
-        agent.statusBoard().onCycle(localConfig::save);
-        agent.statusBoard().onCycle(new ClusterConfigHints()::onPass);
-        agent.statusBoard().onCycle(services::onPass);
+        agent.statusBoard().onCycle(postmaster::save);
+        agent.statusBoard().onCycle(new ClusterConfigHints()::onCycle);
+        agent.statusBoard().onCycle(services::onCycle);
         return agent;
     }
 
@@ -241,11 +242,11 @@ final class Wiring extends AbstractModule {
                 guard,
                 () -> agent.statusBoard()
                         .last()
-                        .map(pass -> pass.settings().paused())
+                        .map(cycle -> cycle.settings().paused())
                         .orElse(false),
                 () -> agent.statusBoard()
                         .last()
-                        .map(pass -> pass.decision().memory().fencing().mustStop())
+                        .map(cycle -> cycle.decision().memory().fencing().mustStop())
                         .orElse(false));
     }
 
@@ -262,14 +263,15 @@ final class Wiring extends AbstractModule {
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         Supplier<Duration> retryTimeout = agent.statusBoard()::retryTimeout;
-        DcsClusterOperations desk = new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
+        DcsClusterOperations operations =
+                new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
         return new RestApi(
                 local,
                 agent.statusBoard(),
                 dcs,
                 postgres,
                 clock,
-                HandoverApi.over(desk, local.shortestTtl()),
+                HandoverApi.over(operations, local.shortestTtl()),
                 new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),
                 OperationsApi.over(new AgentNodeOperations(agent, local, clock, reload)),
                 meters,

@@ -22,7 +22,7 @@ public final class Witness implements NodeLifecycle {
     private static final Duration TTL = Duration.ofSeconds(30);
 
     private final WitnessConfig config;
-    private final CountDownLatch ending = new CountDownLatch(1);
+    private final CountDownLatch stopRequested = new CountDownLatch(1);
 
     public Witness(WitnessConfig config) {
         this.config = config;
@@ -41,7 +41,7 @@ public final class Witness implements NodeLifecycle {
                     config.scope(),
                     config.dataDir());
             onStarted.run();
-            ending.await();
+            stopRequested.await();
         } catch (DcsException e) {
             throw new ConfigException(e.getMessage());
         } catch (IOException e) {
@@ -52,11 +52,11 @@ public final class Witness implements NodeLifecycle {
     }
 
     private Dcs open() throws DcsException, IOException {
-        LauncherConfig.DcsSection store = config.dcs();
-        return store.provider()
+        LauncherConfig.DcsSection section = config.dcs();
+        return section.provider()
                 .connect(new DcsConfig(
-                        store.section(),
-                        store.settings(),
+                        section.section(),
+                        section.settings(),
                         config.name().value(),
                         config.own().privateDirectory("store"),
                         TTL));
@@ -64,7 +64,7 @@ public final class Witness implements NodeLifecycle {
 
     @Override
     public void stop() {
-        ending.countDown();
+        stopRequested.countDown();
     }
 
     @Override

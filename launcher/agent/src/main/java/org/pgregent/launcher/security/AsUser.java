@@ -87,7 +87,7 @@ public final class AsUser {
         try (OutputStream in = process.getOutputStream()) {
             in.write(input);
         } catch (IOException e) {
-            // The program exited before reading its input. Rethrow only if it succeeded; else report its own error.
+            // The program exited before reading its input. If it failed, return its own error message instead.
             if (process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS) && process.exitValue() == 0) {
                 throw e;
             }

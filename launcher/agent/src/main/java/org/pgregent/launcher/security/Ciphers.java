@@ -39,22 +39,23 @@ public final class Ciphers {
                 continue;
             }
             boolean marked = first == '!' || first == '-' || first == '+';
-            List<Suite> meant = older.stream()
+            List<Suite> matching = older.stream()
                     .filter(suite -> matches(suite, marked ? token.substring(1) : token))
                     .toList();
             switch (first) {
                 case '!' -> {
-                    banned.addAll(meant);
-                    chosen.removeAll(meant);
+                    banned.addAll(matching);
+                    chosen.removeAll(matching);
                 }
-                case '-' -> chosen.removeAll(meant);
+                case '-' -> chosen.removeAll(matching);
                 case '+' -> {
-                    List<Suite> last = chosen.stream().filter(meant::contains).toList();
+                    List<Suite> last =
+                            chosen.stream().filter(matching::contains).toList();
                     chosen.removeAll(last);
                     chosen.addAll(last);
                 }
                 default ->
-                    meant.stream()
+                    matching.stream()
                             .filter(suite -> !banned.contains(suite) && !chosen.contains(suite))
                             .forEach(chosen::add);
             }

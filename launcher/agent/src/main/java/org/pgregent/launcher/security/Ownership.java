@@ -28,13 +28,13 @@ public final class Ownership {
 
     public Optional<String> findProblem(Path file) throws IOException {
         Path real = file.toRealPath();
-        Optional<String> own = findProblem(real, GROUP_WRITES | OTHERS_WRITE);
-        for (Path above = real.getParent(); own.isEmpty() && above != null; above = above.getParent()) {
+        Optional<String> problem = findProblem(real, GROUP_WRITES | OTHERS_WRITE);
+        for (Path parent = real.getParent(); problem.isEmpty() && parent != null; parent = parent.getParent()) {
             // Parent directories may be group-writable, as some distributions make them. Sticky ones may even be
             // world-writable, because only the owner can replace a file there.
-            own = isSticky(above) ? findProblem(above, 0) : findProblem(above, OTHERS_WRITE);
+            problem = isSticky(parent) ? findProblem(parent, 0) : findProblem(parent, OTHERS_WRITE);
         }
-        return own;
+        return problem;
     }
 
     private Optional<String> findProblem(Path file, int forbidden) throws IOException {

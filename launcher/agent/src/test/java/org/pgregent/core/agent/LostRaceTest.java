@@ -63,12 +63,12 @@ class LostRaceTest {
                 Optional.empty(),
                 Optional.empty(),
                 Duration.ofSeconds(20));
-        Failsafe nothingNoted = (Failsafe) Proxy.newProxyInstance(
+        Failsafe noAcceptances = (Failsafe) Proxy.newProxyInstance(
                 Failsafe.class.getClassLoader(),
                 new Class<?>[] {Failsafe.class},
                 (proxy, method, arguments) -> Map.of());
-        FailsafeKeeper failsafe = new FailsafeKeeper(() -> local, nothingNoted, clock, waker);
-        ActionExecutor effects = new ActionExecutor(
+        FailsafeKeeper failsafe = new FailsafeKeeper(() -> local, noAcceptances, clock, waker);
+        ActionExecutor executor = new ActionExecutor(
                 local,
                 dcs,
                 layout,
@@ -87,7 +87,7 @@ class LostRaceTest {
         CycleBudget budget = new CycleBudget(clock, () -> WriteRight.NONE);
         budget.begin(settings, CALL);
         try (LogCapture log = new LogCapture()) {
-            assertThat(effects.run(
+            assertThat(executor.run(
                             new Action.AcquireLeadership(),
                             new ActionExecutor.Context(
                                     ClusterView.UNKNOWN, settings, new DynamicConfig(Map.of()), budget)))

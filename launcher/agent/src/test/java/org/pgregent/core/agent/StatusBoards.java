@@ -8,7 +8,7 @@ public final class StatusBoards {
 
     private StatusBoards() {}
 
-    public static void show(StatusBoard board, StatusBoard.Cycle pass) {
-        board.publish(pass);
+    public static void publish(StatusBoard board, StatusBoard.Cycle cycle) {
+        board.publish(cycle);
     }
 }

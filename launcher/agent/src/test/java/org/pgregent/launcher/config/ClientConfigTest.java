@@ -38,8 +38,8 @@ class ClientConfigTest {
     }
 
     @Test
-    void aDcsUrlReplacesAllDcsSectionsAndKeepsOtherSettings(@TempDir Path folder) throws Exception {
-        Path file = Files.writeString(folder.resolve("a.yml"), """
+    void aDcsUrlReplacesAllDcsSectionsAndKeepsOtherSettings(@TempDir Path directory) throws Exception {
+        Path file = Files.writeString(directory.resolve("a.yml"), """
                 {scope: main, namespace: old, zookeeper: {hosts: ['z:1']},
                  restapi: {authentication: {username: u, password: p}}}""");
         ClientConfig config =

@@ -115,10 +115,10 @@ class LauncherConfigTest {
     @Test
     void aReplicaMethodListedInTheDcsCanBeDefinedLocally() throws ConfigException, IOException {
         LauncherConfig config = read(MINIMAL + "  wal_g: {command: fetch}\n  basebackup: [progress]\n", Map.of());
-        DynamicConfig clusters = new DynamicConfig(
+        DynamicConfig dynamic = new DynamicConfig(
                 Map.of("postgresql", Map.of("create_replica_methods", List.of("wal_g", "basebackup"))));
 
-        Map<String, Object> both = clusters.withLocal(config.postgresql()).section("postgresql");
+        Map<String, Object> both = dynamic.withLocal(config.postgresql()).section("postgresql");
         assertThat(ReplicaMethod.of(both)).extracting(ReplicaMethod::command).containsExactly("fetch", "basebackup");
         assertThat(both).containsEntry("basebackup", List.of("progress")).doesNotContainKey("authentication");
     }

@@ -63,10 +63,10 @@ class ServerConfigTest {
         return LauncherConfig.parse(document, ProviderCatalog.of(List.of(new StubProvider("zookeeper"))));
     }
 
-    private ServerConfig startedWith(Map<String, Object> clusters) throws ConfigException {
+    private ServerConfig startedWith(Map<String, Object> dynamic) throws ConfigException {
         return new ServerConfig(
                 read(FILE),
-                new DynamicConfig(Map.of("postgresql", clusters)),
+                new DynamicConfig(Map.of("postgresql", dynamic)),
                 applied::add,
                 () -> listens,
                 config -> published.add(config.connUrl()));
@@ -74,9 +74,9 @@ class ServerConfigTest {
 
     @Test
     void dynamicSettingsApplyAtStartupUnlessSetLocally() throws Exception {
-        Map<String, Object> clusters = new LinkedHashMap<>(DYNAMIC);
-        clusters.put("bin_dir", binDir);
-        PgConfig postgres = ClusterWideDefaults.applyTo(read(FILE), ClusterWideDefaults.all(clusters))
+        Map<String, Object> dynamic = new LinkedHashMap<>(DYNAMIC);
+        dynamic.put("bin_dir", binDir);
+        PgConfig postgres = ClusterWideDefaults.applyTo(read(FILE), ClusterWideDefaults.all(dynamic))
                 .postgres();
 
         assertThat(postgres.directories().binDir()).contains(programs);
@@ -85,7 +85,7 @@ class ServerConfigTest {
         assertThat(postgres.network().socket()).isTrue();
         assertThat(postgres.network().replicationSocket()).isTrue();
         assertThat(postgres.authentication().superuser().options()).containsEntry("krbsrvname", "pg");
-        assertThat(postgres.database()).as("the node's own").isEqualTo("own");
+        assertThat(postgres.database()).as("the local setting takes precedence").isEqualTo("own");
     }
 
     @Test
@@ -102,9 +102,9 @@ class ServerConfigTest {
                 "connect_address",
                 "b:9");
 
-        LauncherConfig own = read(FILE);
-        assertThat(ClusterWideDefaults.applyTo(own, ClusterWideDefaults.all(foreign)))
-                .isEqualTo(own);
+        LauncherConfig local = read(FILE);
+        assertThat(ClusterWideDefaults.applyTo(local, ClusterWideDefaults.all(foreign)))
+                .isEqualTo(local);
     }
 
     @Test
@@ -128,14 +128,16 @@ class ServerConfigTest {
             assertThat(log.lines()).singleElement().asString().contains("no program postgres", "/typo");
         }
         assertThat(applied).singleElement().satisfies(postgres -> {
-            assertThat(postgres.directories().binDir()).as("as before").contains(programs);
+            assertThat(postgres.directories().binDir())
+                    .as("the previous bin_dir")
+                    .contains(programs);
             assertThat(postgres.authentication().superuser().options()).containsEntry("krbsrvname", "pg");
         });
         assertThat(ClusterWideDefaults.applyTo(read(FILE), Map.of("bin_dir", "/typo"))
                         .postgres()
                         .directories()
                         .binDir())
-                .as("an agent that starts")
+                .as("bin_dir at agent startup")
                 .isEmpty();
     }
 

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.io.TempDir;
 class StateDirectoryTest {
 
     @Test
-    void aStateDirectoryOutsideTheDataVolumeGetsAWarning(@TempDir Path folder) throws Exception {
+    void aStateDirectoryOutsideTheDataVolumeGetsAWarning(@TempDir Path directory) throws Exception {
         // Use /proc to stand in for a data directory on its own volume, because it is a mount point on every Linux
         // system.
         Path volume = Path.of("/proc");
@@ -18,10 +18,10 @@ class StateDirectoryTest {
                 .get()
                 .asString()
                 .contains("regent.state_dir");
-        assertThat(StateDirectory.separateVolumeWarning(folder, volume))
-                .as("chosen")
+        assertThat(StateDirectory.separateVolumeWarning(directory, volume))
+                .as("warning for an explicitly configured state directory")
                 .isEmpty();
-        Path data = Files.createDirectory(folder.resolve("data"));
+        Path data = Files.createDirectory(directory.resolve("data"));
         assertThat(StateDirectory.separateVolumeWarning(StateDirectory.defaultFor(data), data))
                 .isEmpty();
     }

@@ -29,11 +29,11 @@ class WitnessConfigTest {
                 Document.of(document, "test"), ProviderCatalog.of(List.of(new StubProvider("stub"))));
     }
 
-    private static void assertRefused(Map<String, Object> document, String... words) {
+    private static void assertRefused(Map<String, Object> document, String... fragments) {
         assertThatThrownBy(() -> parse(document))
                 .isInstanceOf(ConfigException.class)
                 .satisfies(e ->
-                        assertThat(((ConfigException) e).problems().toString()).contains(words));
+                        assertThat(((ConfigException) e).problems().toString()).contains(fragments));
     }
 
     @Test
@@ -59,9 +59,9 @@ class WitnessConfigTest {
 
     @Test
     void witnessModeMustBeEnabledExplicitly() throws Exception {
-        Map<String, Object> forgotten = witness();
-        forgotten.remove("regent");
-        assertThat(WitnessConfig.isWitness(forgotten)).isFalse();
+        Map<String, Object> withoutFlag = witness();
+        withoutFlag.remove("regent");
+        assertThat(WitnessConfig.isWitness(withoutFlag)).isFalse();
         Map<String, Object> both = witness();
         both.put("postgresql", Map.of("data_dir", "/data"));
         assertRefused(both, "regent.witness", "postgresql", "remove one");
@@ -69,14 +69,14 @@ class WitnessConfigTest {
 
     @Test
     void requiresAnEmbeddedDcsServer() {
-        Map<String, Object> outside = witness();
-        outside.put("stub", Map.of("hosts", "z1"));
-        assertRefused(outside, "regent.witness", "stub.embedded");
-        Map<String, Object> homeless = witness();
-        homeless.put("stub", Map.of("embedded", Map.of("id", 3)));
-        assertRefused(homeless, "stub.embedded.data_dir");
-        Map<String, Object> nameless = witness();
-        nameless.remove("name");
-        assertRefused(nameless, "name");
+        Map<String, Object> external = witness();
+        external.put("stub", Map.of("hosts", "z1"));
+        assertRefused(external, "regent.witness", "stub.embedded");
+        Map<String, Object> withoutDataDir = witness();
+        withoutDataDir.put("stub", Map.of("embedded", Map.of("id", 3)));
+        assertRefused(withoutDataDir, "stub.embedded.data_dir");
+        Map<String, Object> withoutName = witness();
+        withoutName.remove("name");
+        assertRefused(withoutName, "name");
     }
 }

@@ -133,14 +133,16 @@ class PluginDirectoryTest {
 
     /** The plug-in and the agent bundle different versions of the same library. Each must load its own version. */
     @Test
-    void aLibraryOfThePluginDoesNotCollideWithOurs() throws Exception {
-        Path together = createDirectory(directory.resolve("guest"));
+    void aPluginsLibraryDoesNotConflictWithTheAgents() throws Exception {
+        Path subdirectory = createDirectory(directory.resolve("guest"));
         Path library = new JarMaker()
                 .source(
                         "picocli.CommandLine",
                         "package picocli; public class CommandLine { public static String whose() { return \"its own\"; } }")
-                .writeTo(together.resolve("picocli-0.0.1.jar"));
-        provider("\"guest\"", "picocli.CommandLine.whose()").against(library).writeTo(together.resolve("guest.jar"));
+                .writeTo(subdirectory.resolve("picocli-0.0.1.jar"));
+        provider("\"guest\"", "picocli.CommandLine.whose()")
+                .against(library)
+                .writeTo(subdirectory.resolve("guest.jar"));
 
         assertThat(callResult(connect(loadSingleProvider()))).isEqualTo("its own");
         assertThat(CommandLine.VERSION).isNotEmpty();
@@ -165,7 +167,7 @@ class PluginDirectoryTest {
     }
 
     @Test
-    void bothSidesShareTheInterfaceAndTheLog() throws Exception {
+    void agentAndPluginShareTheSpiAndSlf4j() throws Exception {
         provider(
                         "\"guest\"",
                         "org.slf4j.LoggerFactory.getLogger(\"x\").getClass().getClassLoader() + \" \" + "
@@ -258,8 +260,8 @@ class PluginDirectoryTest {
     @Test
     void aPluginWritableByOthersIsRefused() throws Exception {
         Path jar = provider("\"guest\"", "1").writeTo(directory.resolve("guest.jar"));
-        for (String rights : List.of("rw-rw-r--", "rw-r--rw-")) {
-            Files.setPosixFilePermissions(jar, PosixFilePermissions.fromString(rights));
+        for (String permissions : List.of("rw-rw-r--", "rw-r--rw-")) {
+            Files.setPosixFilePermissions(jar, PosixFilePermissions.fromString(permissions));
             assertThat(problems().get(0))
                     .contains(jar + " is writable by users other than its owner")
                     .contains("chmod go-w");

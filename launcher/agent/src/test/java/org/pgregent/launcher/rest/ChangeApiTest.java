@@ -123,7 +123,7 @@ class ChangeApiTest {
         dcs.put(layout.config(), before, Expect.anything(), Optional.empty(), Duration.ofSeconds(1));
         operations.writeFailoverRequest(
                 new FailoverRequest(Optional.of("n0"), Optional.empty(), Optional.of("2037-01-01T00:00:00+00:00")));
-        String ordered = operations.failover();
+        String scheduled = operations.failover();
         AtomicInteger read = new AtomicInteger();
         ChangeApi.Body body = () -> {
             read.incrementAndGet();
@@ -131,18 +131,18 @@ class ChangeApiTest {
         };
         for (String method : List.of("POST", "PUT", "PATCH", "DELETE")) {
             for (String path : List.of("/config", "/config/", "/config/x", "/switchover", "/failover", "/restart")) {
-                int far = api(Optional.empty(), false)
+                int remote = api(Optional.empty(), false)
                         .change(method, path, address("192.0.2.1"), Optional.empty(), body)
                         .status();
                 int wrong = api(Optional.of("admin:geheim"), true)
                         .change(method, path, address("127.0.0.1"), basic("admin:x"), body)
                         .status();
-                assertThat(far).as(method + path).isIn(403, 501);
+                assertThat(remote).as(method + path).isIn(403, 501);
                 assertThat(wrong).as(method + path).isIn(401, 501);
             }
         }
         assertThat(read).hasValue(0);
-        assertThat(operations.failover()).isEqualTo(ordered);
+        assertThat(operations.failover()).isEqualTo(scheduled);
         assertThat(dcs.readAll(layout.base(), Duration.ofSeconds(1))
                         .get(layout.config())
                         .orElseThrow()

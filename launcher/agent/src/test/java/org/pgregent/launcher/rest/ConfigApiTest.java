@@ -62,11 +62,11 @@ class ConfigApiTest {
     }
 
     /** Returns a proxy of the DCS that runs the given action before each write. */
-    private Dcs dcsWithHook(BeforeWrite meanwhile) {
+    private Dcs dcsWithHook(BeforeWrite hook) {
         return (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("put")) {
-                        meanwhile.run();
+                        hook.run();
                     }
                     return method.invoke(dcs, arguments);
                 });
@@ -144,11 +144,15 @@ class ConfigApiTest {
     @Test
     void aConcurrentChangeIsReportedAndKept() throws Exception {
         store("{\"ttl\": 30}");
-        Dcs rival = dcsWithHook(() -> store("{\"ttl\": 40}"));
-        ConfigApi beaten = new ConfigApi(
-                rival, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
+        Dcs concurrentWriter = dcsWithHook(() -> store("{\"ttl\": 40}"));
+        ConfigApi conflicting = new ConfigApi(
+                concurrentWriter,
+                () -> Duration.ofSeconds(3),
+                layout,
+                Settings.CONTRACT_SHORTEST_TTL,
+                wakes::incrementAndGet);
 
-        assertThat(beaten.patch(Map.of("ttl", 50), true).status()).isEqualTo(409);
+        assertThat(conflicting.patch(Map.of("ttl", 50), true).status()).isEqualTo(409);
         assertThat(stored()).isEqualTo("{\"ttl\": 40}");
         assertThat(wakes).hasValue(0);
     }
@@ -160,7 +164,7 @@ class ConfigApiTest {
         assertThat(Json.object(stored())).contains(Map.of("ttl", 20));
         String before = version();
         assertThat(api.put(Map.of("ttl", 20), true).status()).isEqualTo(200);
-        assertThat(version()).as("the same is not written again").isEqualTo(before);
+        assertThat(version()).as("an unchanged configuration is not rewritten").isEqualTo(before);
         assertThat(api.put(Map.of("own", true), true).body()).isEqualTo("{\"own\": true}");
         assertThat(Json.object(stored())).contains(Map.of("own", true));
         assertThat(wakes).hasValue(0);
@@ -179,7 +183,7 @@ class ConfigApiTest {
 
         store("{\"ttl\": 30, \"standby_cluster\": {\"host\": \"far\"}}");
         assertThat(api.patch(Map.of("ttl", 40), true).status())
-                .as("one that is there already holds nothing else up")
+                .as("an existing unsupported setting does not block other changes")
                 .isEqualTo(200);
     }
 
@@ -188,9 +192,9 @@ class ConfigApiTest {
         Dcs gone = dcsWithHook(() -> {
             throw new DcsUnavailableException("gone");
         });
-        ConfigApi cut = new ConfigApi(
+        ConfigApi disconnected = new ConfigApi(
                 gone, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
-        assertThat(cut.put(Map.of("ttl", 20), true).status()).isEqualTo(502);
+        assertThat(disconnected.put(Map.of("ttl", 20), true).status()).isEqualTo(502);
     }
 
     /**

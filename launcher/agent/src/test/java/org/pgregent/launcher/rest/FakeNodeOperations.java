@@ -56,12 +56,12 @@ final class FakeNodeOperations implements NodeOperations {
     }
 
     @Override
-    public Optional<Answer> submit(NodeRequest order, Duration atMost) {
-        NodeRequest.Submitted placed = new NodeRequest.Submitted(nanos, order);
-        for (int pass = 0; pass < 20 && !unresponsive; pass++) {
-            Decision decision = decide(placed);
+    public Optional<Answer> submit(NodeRequest request, Duration timeout) {
+        NodeRequest.Submitted submitted = new NodeRequest.Submitted(nanos, request);
+        for (int cycle = 0; cycle < 20 && !unresponsive; cycle++) {
+            Decision decision = decide(submitted);
             memory = decision.memory();
-            if (decision.action() instanceof Action.Answer answer) {
+            if (decision.action() instanceof Action.Respond answer) {
                 return Optional.of(new Answer(answer.done(), answer.text()));
             }
             if (decision.action() instanceof Action.Task started) {
@@ -76,7 +76,7 @@ final class FakeNodeOperations implements NodeOperations {
                 ++nanos, kind, TaskView.Phase.DONE, nanos, Optional.of(nanos), Optional.empty(), Optional.empty());
     }
 
-    private Decision decide(NodeRequest.Submitted order) {
+    private Decision decide(NodeRequest.Submitted request) {
         DynamicConfig config = new DynamicConfig(Map.of("pause", paused));
         Settings settings = Settings.from(config, TTL);
         SafeTimes times = SafeTimes.of(TTL);
@@ -98,7 +98,7 @@ final class FakeNodeOperations implements NodeOperations {
                 false,
                 Optional.empty(),
                 false,
-                List.of(order),
+                List.of(request),
                 Membership.NONE);
         ClusterView cluster = new ClusterView(
                 true,

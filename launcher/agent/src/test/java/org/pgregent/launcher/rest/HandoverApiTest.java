@@ -109,14 +109,14 @@ class HandoverApiTest {
 
     @Test
     void theCandidateMustExistAndBeEligible() throws InterruptedException {
-        String gone = "switchover is not possible: no good candidates have been found";
+        String noCandidates = "switchover is not possible: no good candidates have been found";
         operations.answers.clear();
-        assertReply(post("switchover", "{\"leader\":\"n0\",\"candidate\":\"n1\"}"), 412, gone);
+        assertReply(post("switchover", "{\"leader\":\"n0\",\"candidate\":\"n1\"}"), 412, noCandidates);
         assertThat(operations.queried).containsExactly("n1");
         operations.answers("n1", Map.of("nofailover", true), false);
-        assertReply(post("switchover", "{\"leader\":\"n0\"}"), 412, gone);
+        assertReply(post("switchover", "{\"leader\":\"n0\"}"), 412, noCandidates);
         operations.answers("n1", Map.of(), true);
-        assertReply(post("switchover", "{\"leader\":\"n0\"}"), 412, gone);
+        assertReply(post("switchover", "{\"leader\":\"n0\"}"), 412, noCandidates);
         assertReply(
                 post("failover", "{\"candidate\":\"n2\"}"),
                 412,
@@ -221,7 +221,7 @@ class HandoverApiTest {
 
     @Test
     void malformedRequestsAreRejectedAndWriteNothing() throws InterruptedException {
-        for (String strange : List.of(
+        for (String malformed : List.of(
                 "{\"leader\":5}",
                 "{\"leader\":[\"n0\"]}",
                 "{\"leader\":{\"a\":1}}",
@@ -231,7 +231,7 @@ class HandoverApiTest {
                 "{\"leader\":\"n0\",\"scheduled_at\":{}}",
                 "{\"leader\":true}")) {
             for (String path : List.of("switchover", "failover")) {
-                assertThat(post(path, strange).status()).as(path + strange).isBetween(400, 422);
+                assertThat(post(path, malformed).status()).as(path + malformed).isBetween(400, 422);
             }
         }
         assertThat(Optional.of(operations.failover())).contains("");

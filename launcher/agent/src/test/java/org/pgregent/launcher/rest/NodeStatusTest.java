@@ -69,7 +69,7 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        Cycle pass = new Cycle(
+        Cycle cycle = new Cycle(
                 cluster,
                 node,
                 Settings.from(new DynamicConfig(Map.of("pause", paused)), Duration.ofSeconds(20)),
@@ -86,7 +86,7 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.empty(),
                 Duration.ofSeconds(20));
-        return NodeStatus.of(local, Optional.of(pass), node.postgres(), (1 + seconds) * SECOND, Instant.EPOCH, 0);
+        return NodeStatus.of(local, Optional.of(cycle), node.postgres(), (1 + seconds) * SECOND, Instant.EPOCH, 0);
     }
 
     private static int primaryCheckStatus(NodeStatus node) {

@@ -22,10 +22,10 @@ class OperationsApiTest {
     private final FakeNodeOperations node = new FakeNodeOperations();
 
     private String request(String method, String path, Optional<String> body) throws IOException, InterruptedException {
-        FakeClusterOperations desk = new FakeClusterOperations("01-three-nodes-store.json");
+        FakeClusterOperations operations = new FakeClusterOperations("01-three-nodes-store.json");
         ChangeApi api = new ChangeApi(
-                new AccessControl(desk::read, Optional.empty(), false),
-                new HandoverApi(desk, Duration.ofSeconds(20)),
+                new AccessControl(operations::read, Optional.empty(), false),
+                new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(
                         new MemoryDcs(new MemoryDcsServer(System::nanoTime)),
                         () -> Duration.ofSeconds(3),

@@ -45,7 +45,7 @@ class RegentApiTest {
         operations = new FakeClusterOperations("01-three-nodes-store.json");
         fixture = new RestFixture();
         RestConfig config =
-                RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+                RestFixture.config("127.0.0.1", 0, RestFixture.accessRules(Optional.empty(), false), Optional.empty());
         api = fixture.api(config);
         server = RestServer.start(config, api);
         publishCycle(0);
@@ -164,14 +164,14 @@ class RegentApiTest {
      */
     @Test
     void anEventStreamThatIsNotReadIsClosed() throws Exception {
-        try (Socket deaf = listen()) {
+        try (Socket stalled = listen()) {
             await(() -> api.regentApi().events().listeners() == 1);
-            String much = "x".repeat(1 << 20);
+            String payload = "x".repeat(1 << 20);
             for (int i = 0; i < 200; i++) {
-                api.regentApi().events().publish(Map.of("test", i + much));
+                api.regentApi().events().publish(Map.of("test", i + payload));
             }
             await(() -> api.regentApi().events().listeners() == 0);
-            assertThat(deaf.isClosed()).isFalse();
+            assertThat(stalled.isClosed()).isFalse();
         }
     }
 
@@ -186,7 +186,7 @@ class RegentApiTest {
         }
         String dashboard = Files.readString(Path.of("../../docs/grafana-dashboard.json"));
         assertThat(Json.object(dashboard)).isPresent();
-        TreeSet<String> asked = new TreeSet<>();
+        TreeSet<String> queried = new TreeSet<>();
         Matcher query = Pattern.compile("\"(?:expr|definition)\": \"((?:[^\"\\\\]|\\\\.)*)\"")
                 .matcher(dashboard);
         while (query.find()) {
@@ -196,8 +196,8 @@ class RegentApiTest {
                     .map(found -> found.group())
                     .toList();
             assertThat(names).as(query.group()).isNotEmpty();
-            asked.addAll(names);
+            queried.addAll(names);
         }
-        assertThat(asked).hasSizeGreaterThan(15).isSubsetOf(known);
+        assertThat(queried).hasSizeGreaterThan(15).isSubsetOf(known);
     }
 }

@@ -71,26 +71,26 @@ public final class RestFixture {
     }
 
     /** Makes the given HA cycle result visible to the REST API, as the agent does after each cycle. */
-    void publishCycle(Cycle pass) {
-        StatusBoards.show(board, pass);
+    void publishCycle(Cycle cycle) {
+        StatusBoards.publish(board, cycle);
     }
 
-    public static RestConfig config(String host, int port, AccessRules rights, Optional<Tls> tls) {
+    public static RestConfig config(String host, int port, AccessRules accessRules, Optional<Tls> tls) {
         HostPort address = new HostPort(host, port);
-        TlsFiles nothing = new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false);
+        TlsFiles noTls = new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false);
         return new RestConfig(
                 address,
                 address,
-                rights,
+                accessRules,
                 tls,
                 new Headers(Map.of("X-Own", "yes"), Map.of("X-Safe", "yes"), ServerTokens.MINIMAL),
-                nothing,
+                noTls,
                 5,
                 5,
                 Optional.empty());
     }
 
-    public static AccessRules rights(Optional<String> credentials, boolean allowAll) {
+    public static AccessRules accessRules(Optional<String> credentials, boolean allowAll) {
         return new AccessRules(credentials, allowAll, List.of(), false);
     }
 
@@ -114,20 +114,21 @@ public final class RestFixture {
                 Optional.empty(),
                 Optional.empty(),
                 Duration.ofSeconds(20));
-        Postgres looked = (Postgres) Proxy.newProxyInstance(
+        Postgres fakePostgres = (Postgres) Proxy.newProxyInstance(
                 Postgres.class.getClassLoader(), new Class<?>[] {Postgres.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("observe")) {
                         return postgres;
                     }
                     throw new IllegalStateException(method.getName());
                 });
-        Peers peers = (asked, timeout, done) -> done.accept(
-                asked.stream().map(peer -> PeerAnswer.unreachable(peer.name())).toList());
+        Peers peers = (members, timeout, done) -> done.accept(members.stream()
+                .map(peer -> PeerAnswer.unreachable(peer.name()))
+                .toList());
         return new RestApi(
                 local,
                 board,
                 dcs,
-                looked,
+                fakePostgres,
                 clock,
                 HandoverApi.over(
                         new DcsClusterOperations(writeDcs, layout, peers, clock, board, wakes::incrementAndGet),

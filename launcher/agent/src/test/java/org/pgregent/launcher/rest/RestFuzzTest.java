@@ -150,8 +150,10 @@ class RestFuzzTest {
                     .append("\r\n");
         }
         if (random.nextInt(10) > 0) {
-            int lie = random.nextInt(20) == 0 ? random.nextInt(9) - 4 : 0;
-            request.append("Content-Length: ").append(bytes.length + lie).append("\r\n");
+            int lengthError = random.nextInt(20) == 0 ? random.nextInt(9) - 4 : 0;
+            request.append("Content-Length: ")
+                    .append(bytes.length + lengthError)
+                    .append("\r\n");
         }
         return request.append("\r\n")
                 .append(new String(bytes, StandardCharsets.ISO_8859_1))
@@ -164,7 +166,7 @@ class RestFuzzTest {
                 socket.getOutputStream().write(request.getBytes(StandardCharsets.ISO_8859_1));
                 socket.shutdownOutput();
                 return new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-            } catch (IOException hungUp) {
+            } catch (IOException closed) {
                 // The server closed the connection before it had read the whole request.
                 return "";
             }
@@ -188,11 +190,12 @@ class RestFuzzTest {
 
     @Test
     void nothingBreaksAndNothingChanges() throws Exception {
-        RestFixture served = new RestFixture();
-        var config = RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
-        String before = served.stored();
+        RestFixture fixture = new RestFixture();
+        var config =
+                RestFixture.config("127.0.0.1", 0, RestFixture.accessRules(Optional.empty(), false), Optional.empty());
+        String before = fixture.stored();
         int answered = 0;
-        try (RestServer server = RestServer.start(config, served.api(config))) {
+        try (RestServer server = RestServer.start(config, fixture.api(config))) {
             for (int i = 0; i < INPUTS; i++) {
                 String request = request();
                 String answer = send(server.port(), request);
@@ -203,14 +206,14 @@ class RestFuzzTest {
                         .doesNotContain("Exception", "\tat ", "org.pgregent", "org.eclipse");
                 answered += answer.startsWith("HTTP/1.1 ") ? 1 : 0;
                 if (i % 100 == 0) {
-                    assertThat(served.stored()).as("before input %s", i).isEqualTo(before);
+                    assertThat(fixture.stored()).as("before input %s", i).isEqualTo(before);
                 }
             }
             assertThat(send(server.port(), "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
                     .startsWith("HTTP/1.1 200 ");
         }
-        assertThat(served.stored()).isEqualTo(before);
-        assertThat(served.wakes).hasValue(0);
+        assertThat(fixture.stored()).isEqualTo(before);
+        assertThat(fixture.wakes).hasValue(0);
         assertThat(answered).isGreaterThan(INPUTS * 9 / 10);
     }
 }

@@ -85,16 +85,17 @@ class RestServerTest {
      * @param dcs the DCS that modifying requests use
      */
     private int start(String host, Optional<String> credentials, boolean allowAll, Dcs dcs) throws IOException {
-        RestConfig config = RestFixture.config(host, 0, RestFixture.rights(credentials, allowAll), Optional.empty());
+        RestConfig config =
+                RestFixture.config(host, 0, RestFixture.accessRules(credentials, allowAll), Optional.empty());
         RestServer started = RestServer.start(config, fixture.api(config, dcs));
         server = Optional.of(started);
         return started.port();
     }
 
     @Test
-    void idleConnectionsDoNotShutOutARequest() throws Exception {
+    void idleConnectionsDoNotBlockARequest() throws Exception {
         RestConfig config =
-                RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+                RestFixture.config("127.0.0.1", 0, RestFixture.accessRules(Optional.empty(), false), Optional.empty());
         server = Optional.of(RestServer.start(config, fixture.api(config, dcs), Duration.ofHours(1)));
         int port = server.get().port();
         List<Socket> idle = new ArrayList<>();
@@ -122,10 +123,10 @@ class RestServerTest {
 
     private HttpResponse<String> send(String host, int port, String request, String body, String... headers)
             throws IOException, InterruptedException {
-        String[] words = request.split(" ");
-        HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create("http://" + host + ":" + port + words[1]))
+        String[] parts = request.split(" ");
+        HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create("http://" + host + ":" + port + parts[1]))
                 .timeout(Duration.ofSeconds(60))
-                .method(words[0], body.isEmpty() ? BodyPublishers.noBody() : BodyPublishers.ofString(body));
+                .method(parts[0], body.isEmpty() ? BodyPublishers.noBody() : BodyPublishers.ofString(body));
         if (headers.length > 0) {
             builder.headers(headers);
         }
@@ -207,8 +208,11 @@ class RestServerTest {
 
     @Test
     void aConcurrentChangeIsKept() throws Exception {
-        Dcs rival = beforeWriting(() -> store(layout.config(), "{\"ttl\": 40}"));
-        assertThat(status(start("127.0.0.1", Optional.empty(), false, rival), "PATCH /config", "{\"ttl\": 50}"))
+        Dcs concurrentWriter = beforeWriting(() -> store(layout.config(), "{\"ttl\": 40}"));
+        assertThat(status(
+                        start("127.0.0.1", Optional.empty(), false, concurrentWriter),
+                        "PATCH /config",
+                        "{\"ttl\": 50}"))
                 .isEqualTo(409);
         assertThat(stored(layout.config())).isEqualTo("{\"ttl\": 40}");
     }
@@ -230,11 +234,11 @@ class RestServerTest {
         void run() throws DcsException;
     }
 
-    private Dcs beforeWriting(BeforeWrite meanwhile) {
+    private Dcs beforeWriting(BeforeWrite hook) {
         return (Dcs) Proxy.newProxyInstance(
                 Dcs.class.getClassLoader(), new Class<?>[] {Dcs.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("put")) {
-                        meanwhile.run();
+                        hook.run();
                     }
                     return method.invoke(dcs, arguments);
                 });
@@ -254,9 +258,9 @@ class RestServerTest {
                 continue;
             }
             int brace = request.indexOf('{');
-            String[] words = request.split(" ", 3);
+            String[] parts = request.split(" ", 3);
             HttpResponse<String> response =
-                    send("127.0.0.1", port, words[0] + " " + words[1], brace < 0 ? "" : request.substring(brace));
+                    send("127.0.0.1", port, parts[0] + " " + parts[1], brace < 0 ? "" : request.substring(brace));
             // Patroni answered 411 because the captured POST had no Content-Length. Java's HTTP client always sends
             // Content-Length: 0 for an empty POST, so expect 400 here. Another test covers the missing header.
             if (reply.get("status").equals(411)) {
@@ -336,10 +340,10 @@ class RestServerTest {
         Optional<String> own = ownAddress();
         assumeThat(own).as("an address of this machine that is not loopback").isPresent();
         int port = start("0.0.0.0", Optional.empty(), false, dcs);
-        String[] lies = {"X-Forwarded-For", "127.0.0.1", "Forwarded", "for=127.0.0.1", "X-Real-IP", "::1"};
+        String[] spoofed = {"X-Forwarded-For", "127.0.0.1", "Forwarded", "for=127.0.0.1", "X-Real-IP", "::1"};
         for (String request :
                 List.of("PATCH /config", "PUT /config", "POST /switchover", "POST /failover", "DELETE /switchover")) {
-            for (String[] headers : List.of(new String[0], lies, basic("a:b"))) {
+            for (String[] headers : List.of(new String[0], spoofed, basic("a:b"))) {
                 HttpResponse<String> response =
                         send(own.get(), port, request, "{\"leader\": \"n0\", \"ttl\": 40}", headers);
                 assertThat(response.statusCode() + " " + response.body())

@@ -74,7 +74,10 @@ class RestToolsIT {
             throws IOException {
         stop();
         RestConfig config = RestFixture.config(
-                "127.0.0.1", 0, RestFixture.rights(credentials, false), Optional.of(new Tls(files(), suites, clients)));
+                "127.0.0.1",
+                0,
+                RestFixture.accessRules(credentials, false),
+                Optional.of(new Tls(files(), suites, clients)));
         server = Optional.of(RestServer.start(config, fixture.api(config)));
         return config;
     }
@@ -85,7 +88,7 @@ class RestToolsIT {
         process.getOutputStream().close();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertThat(process.waitFor(60, TimeUnit.SECONDS))
-                .as("%s ended", command)
+                .as("%s exited", command)
                 .isTrue();
         return new Result(process.exitValue(), output);
     }
@@ -139,13 +142,13 @@ class RestToolsIT {
                 .endsWith(" 000");
 
         String url = "https://127.0.0.1:" + server.orElseThrow().port() + "/patroni";
-        TlsFiles shown = new TlsFiles(
+        TlsFiles clientTls = new TlsFiles(
                 Optional.empty(),
                 Optional.of(client.certificate()),
                 Optional.of(client.key()),
                 Optional.empty(),
                 false);
-        assertThat(awaitReachable(new HttpPeers(shown), url)).isTrue();
+        assertThat(awaitReachable(new HttpPeers(clientTls), url)).isTrue();
         // isListening must also be true for a client without a certificate: the server rejects it, but the rejection
         // proves that the server is running.
         assertThat(awaitReachable(new HttpPeers(config.outgoing()), url)).isTrue();
@@ -155,9 +158,9 @@ class RestToolsIT {
 
     /** Retries the liveness probe for up to 60 s, because a single probe times out after 3 s. */
     private static boolean awaitReachable(HttpPeers peers, String url) {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (!peers.isListening(url)) {
-            if (System.nanoTime() - end > 0) {
+            if (System.nanoTime() - deadline > 0) {
                 return false;
             }
         }
@@ -217,7 +220,7 @@ class RestToolsIT {
                         .orElse(System.getProperty("user.home") + "/.cache"))
                 .resolve("pgregent/prometheus/usr/bin/promtool");
         assertThat(promtool)
-                .as("Prometheus' checker, as unpacked by bin/dev/install-test-tools")
+                .as("promtool, as unpacked by bin/dev/install-test-tools")
                 .exists();
         List<String> check = List.of(promtool.toString(), "check", "metrics");
 

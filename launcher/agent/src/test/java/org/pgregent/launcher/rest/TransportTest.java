@@ -30,7 +30,7 @@ class TransportTest {
     @BeforeEach
     void start() throws IOException, DcsException {
         fixture = new RestFixture();
-        config = RestFixture.config("127.0.0.1", 0, RestFixture.rights(Optional.empty(), false), Optional.empty());
+        config = RestFixture.config("127.0.0.1", 0, RestFixture.accessRules(Optional.empty(), false), Optional.empty());
         server = RestServer.start(config, fixture.api(config));
     }
 
@@ -159,10 +159,10 @@ class TransportTest {
     @Test
     void rebindsToTheSamePort() throws IOException {
         int port = server.port();
-        for (int turn = 1; turn <= 200; turn++) {
+        for (int attempt = 1; attempt <= 200; attempt++) {
             try (Socket client = connect()) {
-                assertThat(server.reconfigure(listening(port, 50 + turn)))
-                        .as("turn %d of %s", turn, client)
+                assertThat(server.reconfigure(listening(port, 50 + attempt)))
+                        .as("attempt %d with client %s", attempt, client)
                         .isTrue();
             }
             assertThat(send("HEAD /health")).startsWith("HTTP/1.1 200 ");
@@ -189,8 +189,8 @@ class TransportTest {
             }
         });
         holder.start();
-        for (int turn = 1; !held.get(); turn++) {
-            assertThat(server.reconfigure(listening(port, 50 + turn))).isTrue();
+        for (int attempt = 1; !held.get(); attempt++) {
+            assertThat(server.reconfigure(listening(port, 50 + attempt))).isTrue();
         }
         assertThat(send("GET /health")).startsWith("HTTP/1.1 200 ");
         holder.join();
@@ -227,7 +227,7 @@ class TransportTest {
 
     /** The server must disconnect a client that sends one byte every 10 ms and never completes its request. */
     @Test
-    void aSlowClientIsCutOff() throws Exception {
+    void aSlowClientIsDisconnected() throws Exception {
         server.close();
         server = RestServer.start(config, fixture.api(config), Duration.ofMillis(500));
         for (String begin : List.of(

@@ -44,8 +44,9 @@ class DuplicateNameCheckTest {
 
     @ParameterizedTest
     @CsvSource({"members/n1, api_url, , n2", "failsafe, n1, n1, "})
-    void reportsADuplicateNameLikePatroni(String key, String field, String refusing, String harmless) throws Exception {
-        AtomicReference<String> name = new AtomicReference<>(refusing);
+    void reportsADuplicateNameLikePatroni(String key, String field, String conflictingName, String harmlessName)
+            throws Exception {
+        AtomicReference<String> name = new AtomicReference<>(conflictingName);
         HttpServer other = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         other.createContext("/", exchange -> {
             exchange.sendResponseHeaders(503, 0);
@@ -71,7 +72,7 @@ class DuplicateNameCheckTest {
                     .hasMessageContainingAll("name 'n1'", url, "give this node another name");
             assertThat(log.lines()).contains("Can't start; there is already a node named 'n1' running");
 
-            name.set(harmless);
+            name.set(harmlessName);
             assertThatCode(() -> start(dcs, new Waker()).check(() -> false, IDLE))
                     .as("another server has the former address of n1")
                     .doesNotThrowAnyException();
@@ -81,14 +82,14 @@ class DuplicateNameCheckTest {
     }
 
     private static DuplicateNameCheck start(Dcs dcs, Waker waker) throws IOException {
-        TlsFiles nothing = new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false);
+        TlsFiles noTls = new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false);
         return new DuplicateNameCheck(
                 "etcd",
                 dcs,
                 Duration.ofSeconds(3),
                 new ClusterLayout("/service/main"),
                 new NodeName("n1"),
-                new HttpPeers(nothing),
+                new HttpPeers(noTls),
                 waker);
     }
 

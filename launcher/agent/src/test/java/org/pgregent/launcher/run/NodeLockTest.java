@@ -26,26 +26,26 @@ class NodeLockTest {
         }
     }
 
-    private static int lockFromOtherProcess(Path folder) throws Exception {
+    private static int lockFromOtherProcess(Path directory) throws Exception {
         Process process = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
                         System.getProperty("java.class.path"),
                         OtherProcess.class.getName(),
-                        folder.toString())
+                        directory.toString())
                 .start();
         assertThat(process.waitFor(60, TimeUnit.SECONDS)).isTrue();
         return process.exitValue();
     }
 
     @Test
-    void aSecondAgentGetsTheLockOnlyAfterTheFirstReleasesIt(@TempDir Path folder) throws Exception {
-        Path state = folder.resolve("state");
+    void aSecondAgentGetsTheLockOnlyAfterTheFirstReleasesIt(@TempDir Path directory) throws Exception {
+        Path state = directory.resolve("state");
         try (NodeLock lock = NodeLock.acquire(state)) {
             assertThat(lock).isNotNull();
             assertThat(lockFromOtherProcess(state)).isEqualTo(1);
             assertThatThrownBy(() -> NodeLock.acquire(state))
-                    .as("within one program")
+                    .as("a second lock in the same JVM")
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContaining("another agent is running");
         }
@@ -63,8 +63,8 @@ class NodeLockTest {
     }
 
     @Test
-    void failureToCreateTheDirectoryNamesTheSettingAndTheRemedy(@TempDir Path folder) throws Exception {
-        Path file = Files.createFile(folder.resolve("file"));
+    void failureToCreateTheDirectoryNamesTheSettingAndTheRemedy(@TempDir Path directory) throws Exception {
+        Path file = Files.createFile(directory.resolve("file"));
         assertThatThrownBy(() -> NodeLock.acquire(file.resolve("state")))
                 .isInstanceOf(ConfigException.class)
                 .hasMessageContaining("regent.state_dir '" + file + "/state' cannot be created")

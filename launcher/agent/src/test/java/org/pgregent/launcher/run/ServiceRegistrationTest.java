@@ -58,7 +58,7 @@ class ServiceRegistrationTest {
 
         Object next() throws InterruptedException {
             Object next = calls.poll(30, TimeUnit.SECONDS);
-            assertThat(next).as("told in time").isNotNull();
+            assertThat(next).as("a registry call within 30 s").isNotNull();
             return next;
         }
     }
@@ -154,7 +154,7 @@ class ServiceRegistrationTest {
             registration.update("running", "primary", TTL);
             registry.next();
             assertThat(logged.lines())
-                    .as("what tools look for")
+                    .as("log lines that monitoring tools match")
                     .anyMatch(line -> line.startsWith("Deregister service batman/n1"))
                     .anyMatch(line -> line.startsWith("Register service batman, "));
         }
@@ -237,7 +237,7 @@ class ServiceRegistrationTest {
                         Optional.empty(),
                         TTL),
                 Optional.empty())) {
-            none.onPass(null);
+            none.onCycle(null);
         }
         assertThat(registry.calls).isEmpty();
     }

@@ -38,9 +38,9 @@ class UnmanagedServerCheckTest {
 
     private void runCheck(GuardView guard, Map<String, Object> dynamic) throws Exception {
         Postgres postgres = fake(Postgres.class, Map.of("observe", primary, "isPromotionRequested", false));
-        Guard deadman = fake(Guard.class, Map.of("observe", guard, "ensure", true));
+        Guard fakeGuard = fake(Guard.class, Map.of("observe", guard, "ensure", true));
         Settings settings = Settings.from(new DynamicConfig(dynamic), Settings.CONTRACT_SHORTEST_TTL);
-        new UnmanagedServerCheck(postgres, deadman, new ManagedPostmaster(server), settings).stopIfUnguarded();
+        new UnmanagedServerCheck(postgres, fakeGuard, new ManagedPostmaster(server), settings).stopIfUnguarded();
     }
 
     private <T> T fake(Class<T> port, Map<String, Object> answers) {
@@ -71,8 +71,8 @@ class UnmanagedServerCheckTest {
 
     private void fault(GuardView guard, boolean fenced) {
         Postgres postgres = fake(Postgres.class, Map.of("observe", primary, "isPromotionRequested", false));
-        Guard deadman = fake(Guard.class, Map.of("observe", guard, "ensure", true));
-        new FaultHandler(postgres, deadman, () -> false, () -> fenced)
+        Guard fakeGuard = fake(Guard.class, Map.of("observe", guard, "ensure", true));
+        new FaultHandler(postgres, fakeGuard, () -> false, () -> fenced)
                 .accept(new NoClassDefFoundError("the jar was overwritten"));
     }
 

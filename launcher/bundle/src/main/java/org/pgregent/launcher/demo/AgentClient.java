@@ -51,7 +51,7 @@ public final class AgentClient {
                     .timeout(TIMEOUT)
                     .build();
             return Optional.of(http.send(request, BodyHandlers.ofString()));
-        } catch (IOException nobodyThere) {
+        } catch (IOException unreachable) {
             return Optional.empty();
         }
     }

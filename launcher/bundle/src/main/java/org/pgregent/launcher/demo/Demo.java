@@ -68,18 +68,18 @@ final class Demo {
     void show(String headline) throws InterruptedException {
         List<DemoTable.Row> rows = rows();
         List<String> table = DemoTable.render(rows, WIDTH);
-        List<String> essence = rows.stream()
+        List<String> statuses = rows.stream()
                 .map(row -> row.member() + row.role() + row.state() + row.timeline() + row.because())
                 .collect(Collectors.toList());
         if (terminal && !cluster.isClosed()) {
             out.print(CLEAR);
             out.println("pgregent demo: " + headline);
-        } else if (essence.equals(shown) || cluster.isClosed()) {
+        } else if (statuses.equals(shown) || cluster.isClosed()) {
             return;
         } else {
             out.println();
         }
-        shown = essence;
+        shown = statuses;
         table.forEach(out::println);
         if (terminal) {
             howToConnect();
@@ -106,7 +106,7 @@ final class Demo {
             Optional<String> because = client.lastReason(node);
             AgentClient.Member member = members.get(node.name());
             if (because.isEmpty() && member == null) {
-                rows.add(DemoTable.Row.silent(node.name()));
+                rows.add(DemoTable.Row.unreachable(node.name()));
                 continue;
             }
             rows.add(new DemoTable.Row(

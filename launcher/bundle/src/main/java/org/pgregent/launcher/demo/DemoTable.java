@@ -11,7 +11,7 @@ final class DemoTable {
     private DemoTable() {}
 
     record Row(String member, String role, String state, String timeline, String lag, String because) {
-        static Row silent(String member) {
+        static Row unreachable(String member) {
             return new Row(member, "-", "no answer", "-", "-", "its agent does not answer");
         }
     }

@@ -69,7 +69,7 @@ final class FailoverDemo {
         out.println();
         out.println("The row written before the failover is present on " + primary.name() + ". Starting the agent of "
                 + old.name() + " again.");
-        long again = System.nanoTime();
+        long restartedAt = System.nanoTime();
         cluster.start(old);
         long rejoined = wait("the old primary to stream", demo::isHealthy);
         phase(
@@ -80,7 +80,7 @@ final class FailoverDemo {
                         "%s follows %s and streams, %.2f s after its agent was started",
                         old.name(),
                         primary.name(),
-                        (rejoined - again) / 1e9));
+                        (rejoined - restartedAt) / 1e9));
         demo.show("all nodes are healthy again");
         out.println();
         out.println("Seconds since the kill");
@@ -125,10 +125,10 @@ final class FailoverDemo {
         return queryBoolean(node, "SELECT NOT pg_is_in_recovery()");
     }
 
-    private boolean queryBoolean(DemoNode node, String question) {
+    private boolean queryBoolean(DemoNode node, String sql) {
         try (Connection connection = demo.client().connect(node);
                 Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(question)) {
+                ResultSet rows = statement.executeQuery(sql)) {
             return rows.next() && rows.getBoolean(1);
         } catch (SQLException noAnswer) {
             return false;

@@ -58,8 +58,8 @@ public final class LocalCluster implements AutoCloseable {
             throw new IOException(
                     "the user postgres does not exist: install PostgreSQL, or run this command as a user other than root");
         }
-        Path folder = Files.createTempDirectory("pgregent-" + purpose + "-").toRealPath();
-        LocalCluster cluster = new LocalCluster(folder, user, ports, hosts, timers, classPath);
+        Path directory = Files.createTempDirectory("pgregent-" + purpose + "-").toRealPath();
+        LocalCluster cluster = new LocalCluster(directory, user, ports, hosts, timers, classPath);
         try {
             cluster.prepare();
             return cluster;
@@ -85,10 +85,10 @@ public final class LocalCluster implements AutoCloseable {
                 new LocalConfig.Timers(
                         timers.ttl(), timers.loopWait(), timers.retryTimeout(), Math.min(timers.ttl(), 20)),
                 HexFormat.of().formatHex(secret));
-        List<DemoNode> made = new ArrayList<>();
+        List<DemoNode> created = new ArrayList<>();
         for (int i = 1; i <= ports.size() / PORTS_PER_NODE; i++) {
             List<Integer> own = ports.subList((i - 1) * PORTS_PER_NODE, i * PORTS_PER_NODE);
-            made.add(new DemoNode(
+            created.add(new DemoNode(
                     i,
                     "n" + i,
                     directory.resolve("n" + i),
@@ -97,7 +97,7 @@ public final class LocalCluster implements AutoCloseable {
                     own.get(1),
                     new DemoNode.QuorumPorts(own.get(2), own.get(3), own.get(4))));
         }
-        this.nodes = List.copyOf(made);
+        this.nodes = List.copyOf(created);
         this.classPath = classPath;
     }
 
@@ -185,18 +185,18 @@ public final class LocalCluster implements AutoCloseable {
         if (user.isEmpty()) {
             return classPath;
         }
-        List<String> places = new ArrayList<>();
-        for (String place : classPath.split(":")) {
-            Path original = Path.of(place).toAbsolutePath();
+        List<String> entries = new ArrayList<>();
+        for (String entry : classPath.split(":")) {
+            Path original = Path.of(entry).toAbsolutePath();
             Path copy = directory.resolve("lib").resolve(original.getFileName());
             if (Files.exists(copy) || !user.get().can("-r", original)) {
                 copyOnce(original, copy);
-                places.add(copy.toString());
+                entries.add(copy.toString());
             } else {
-                places.add(original.toString());
+                entries.add(original.toString());
             }
         }
-        return String.join(":", places);
+        return String.join(":", entries);
     }
 
     private void copyOnce(Path original, Path copy) throws IOException, InterruptedException {
@@ -263,7 +263,7 @@ public final class LocalCluster implements AutoCloseable {
             interrupted = true;
         }
         try {
-            killTheRest();
+            killRemainingProcesses();
             Scratch.delete(directory);
         } catch (IOException e) {
             throw new UncheckedIOException("could not clean up " + directory + "; remove it manually", e);
@@ -275,7 +275,7 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /** Kills the remaining processes. Postmasters get SIGQUIT first, because SIGKILL would leak their shared memory. */
-    private void killTheRest() throws IOException {
+    private void killRemainingProcesses() throws IOException {
         for (DemoNode node : nodes) {
             LocalProcesses.postmaster(node.dataDir()).ifPresent(postmaster -> {
                 try {

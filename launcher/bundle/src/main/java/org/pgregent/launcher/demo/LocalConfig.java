@@ -17,9 +17,9 @@ final class LocalConfig {
     /** The cluster's ttl, loop_wait and retry_timeout, and regent.minimum_ttl, all in seconds. */
     record Timers(int ttl, int loopWait, int retryTimeout, int minimumTtl) {}
 
-    static Map<String, Object> of(DemoNode node, List<DemoNode> all, SharedSettings shape) {
+    static Map<String, Object> of(DemoNode node, List<DemoNode> all, SharedSettings settings) {
         Map<String, Object> config = new LinkedHashMap<>();
-        config.put("scope", shape.scope());
+        config.put("scope", settings.scope());
         config.put("name", node.name());
         config.put("restapi", Map.of("listen", node.at(node.restPort())));
         Map<String, Object> servers = new LinkedHashMap<>();
@@ -39,7 +39,7 @@ final class LocalConfig {
                                 "data_dir",
                                 node.directory().resolve("quorum").toString(),
                                 "secret",
-                                shape.password() + "-quorum",
+                                settings.password() + "-quorum",
                                 "servers",
                                 servers)));
         config.put(
@@ -48,26 +48,26 @@ final class LocalConfig {
                         "state_dir",
                         node.stateDir().toString(),
                         "minimum_ttl",
-                        shape.timers().minimumTtl()));
+                        settings.timers().minimumTtl()));
         // Disable the watchdog: it would reboot this machine when the demo or a test kills the guard process.
         config.put("watchdog", Map.of("mode", "off"));
-        config.put("bootstrap", bootstrap(shape));
-        config.put("postgresql", postgresql(node, shape));
+        config.put("bootstrap", bootstrap(settings));
+        config.put("postgresql", postgresql(node, settings));
         return config;
     }
 
-    private static Map<String, Object> bootstrap(SharedSettings shape) {
+    private static Map<String, Object> bootstrap(SharedSettings settings) {
         Map<String, Object> dcs = ordered(
-                "ttl", shape.timers().ttl(),
-                "loop_wait", shape.timers().loopWait(),
-                "retry_timeout", shape.timers().retryTimeout(),
+                "ttl", settings.timers().ttl(),
+                "loop_wait", settings.timers().loopWait(),
+                "retry_timeout", settings.timers().retryTimeout(),
                 "postgresql", ordered("use_pg_rewind", true, "parameters", ordered("max_connections", 50)));
         List<Object> hba = new ArrayList<>(List.of(
                 "host all all 127.0.0.1/32 scram-sha-256", "host replication replicator 127.0.0.1/32 scram-sha-256"));
         return ordered("dcs", dcs, "initdb", List.of("data-checksums", Map.of("encoding", "UTF8")), "pg_hba", hba);
     }
 
-    private static Map<String, Object> postgresql(DemoNode node, SharedSettings shape) {
+    private static Map<String, Object> postgresql(DemoNode node, SharedSettings settings) {
         return ordered(
                 "listen", node.at(node.postgresPort()),
                 "connect_address", node.at(node.postgresPort()),
@@ -75,8 +75,8 @@ final class LocalConfig {
                 "pgpass", node.directory().resolve("pgpass.agent").toString(),
                 "authentication",
                         ordered(
-                                "superuser", login(SUPERUSER, shape),
-                                "replication", login("replicator", shape)),
+                                "superuser", credentials(SUPERUSER, settings),
+                                "replication", credentials("replicator", settings)),
                 "parameters",
                         ordered(
                                 "shared_buffers",
@@ -86,8 +86,8 @@ final class LocalConfig {
     }
 
     /** Forbids cleartext password authentication, because another program could listen on PostgreSQL's port. */
-    private static Map<String, Object> login(String user, SharedSettings shape) {
-        return ordered("username", user, "password", shape.password(), "require_auth", "!password");
+    private static Map<String, Object> credentials(String user, SharedSettings settings) {
+        return ordered("username", user, "password", settings.password(), "require_auth", "!password");
     }
 
     private static Map<String, Object> ordered(Object... keysAndValues) {

@@ -25,20 +25,21 @@ public final class LocalProcesses {
             String first =
                     Files.readAllLines(dataDir.resolve("postmaster.pid")).get(0).strip();
             return ProcessHandle.of(Long.parseLong(first))
-                    .filter(process -> worksIn(process.pid(), dataDir)
+                    .filter(process -> hasWorkingDirectoryIn(process.pid(), dataDir)
                             || title(process.pid()).contains(dataDir.toString()));
         } catch (IOException | IndexOutOfBoundsException | NumberFormatException notRunning) {
             return Optional.empty();
         }
     }
 
-    /** Returns the processes that work in or below the directory, or whose command line mentions it. */
-    public static List<ProcessHandle> of(Path folder) throws IOException {
+    /** Returns the processes whose working directory is inside the directory, or whose command line contains it. */
+    public static List<ProcessHandle> of(Path directory) throws IOException {
         List<ProcessHandle> found = new ArrayList<>();
         try (DirectoryStream<Path> entries = Files.newDirectoryStream(PROC, "[0-9]*")) {
             for (Path entry : entries) {
                 long pid = Long.parseLong(entry.getFileName().toString());
-                if (pid != ProcessHandle.current().pid() && (worksIn(pid, folder) || names(pid, folder))) {
+                if (pid != ProcessHandle.current().pid()
+                        && (hasWorkingDirectoryIn(pid, directory) || commandLineMentions(pid, directory))) {
                     ProcessHandle.of(pid).ifPresent(found::add);
                 }
             }
@@ -46,16 +47,16 @@ public final class LocalProcesses {
         return found;
     }
 
-    private static boolean worksIn(long pid, Path folder) {
+    private static boolean hasWorkingDirectoryIn(long pid, Path directory) {
         try {
-            return Files.readSymbolicLink(PROC.resolve(pid + "/cwd")).startsWith(folder);
+            return Files.readSymbolicLink(PROC.resolve(pid + "/cwd")).startsWith(directory);
         } catch (IOException | UnsupportedOperationException goneOrNotOurs) {
             return false;
         }
     }
 
-    private static boolean names(long pid, Path folder) {
-        return title(pid).contains(folder + "/");
+    private static boolean commandLineMentions(long pid, Path directory) {
+        return title(pid).contains(directory + "/");
     }
 
     /** Returns the command line or process title, or an empty string if the process has exited or is inaccessible. */

@@ -44,7 +44,7 @@ public final class ProgramLog {
     private static final ProgramLog INSTANCE = new ProgramLog();
 
     private Optional<LineAppender> appender = Optional.empty();
-    private LogConfig present = LogConfig.DEFAULTS;
+    private LogConfig current = LogConfig.DEFAULTS;
     private boolean allWritten = true;
 
     private ProgramLog() {}
@@ -77,7 +77,7 @@ public final class ProgramLog {
 
     public synchronized void reopen() {
         try {
-            apply(present);
+            apply(current);
         } catch (IOException e) {
             LoggerFactory.getLogger(ProgramLog.class)
                     .error("Could not reopen the log file; keeping the previous log destination: {}", e.getMessage());
@@ -95,7 +95,7 @@ public final class ProgramLog {
     }
 
     private void direct(LogConfig config, OutputStream out) {
-        present = config;
+        current = config;
         LoggerContext context = (LoggerContext) LoggerFactory.getILoggerFactory();
         if (appender.isPresent()) {
             allWritten &= appender.get().redirect(config, out);
@@ -103,12 +103,12 @@ public final class ProgramLog {
             Logger root = context.getLogger(org.slf4j.Logger.ROOT_LOGGER_NAME);
             // Remove the console appender that Logback installs when it finds no configuration.
             root.detachAndStopAllAppenders();
-            LineAppender made = new LineAppender(config, out);
-            made.setContext(context);
-            made.start();
-            root.addAppender(made);
-            LogBacklog.setSource(made::backlog);
-            appender = Optional.of(made);
+            LineAppender created = new LineAppender(config, out);
+            created.setContext(context);
+            created.start();
+            root.addAppender(created);
+            LogBacklog.setSource(created::backlog);
+            appender = Optional.of(created);
         }
         levels(context, config);
     }
@@ -124,11 +124,11 @@ public final class ProgramLog {
         LIBRARIES.forEach((name, level) -> context.getLogger(name).setLevel(level));
         List<String> refused = new ArrayList<>();
         config.levels().forEach((name, level) -> {
-            String here = LoggerNames.toJavaName(name);
-            if (isSilenced(here)) {
+            String javaName = LoggerNames.toJavaName(name);
+            if (isSilenced(javaName)) {
                 refused.add(name);
             } else {
-                context.getLogger(here).setLevel(level(level));
+                context.getLogger(javaName).setLevel(level(level));
             }
         });
         if (!refused.isEmpty()) {

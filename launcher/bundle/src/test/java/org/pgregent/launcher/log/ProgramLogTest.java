@@ -108,7 +108,7 @@ class ProgramLogTest {
     }
 
     @Test
-    void theTimeIsWrittenByStrftime() throws Exception {
+    void dateformatIsAStrftimePattern() throws Exception {
         assertThat(logged(
                         "format: '%(asctime)s %(msecs)03d %(created)f', dateformat: '%d/%b/%Y:%H:%M:%S %z [%%]'",
                         () -> OURS.info("x")))

@@ -82,16 +82,16 @@ class ServiceManagerTest {
     @Test
     void aMissingServiceManagerIsOnlyLogged() {
         Logger logger = (Logger) LoggerFactory.getLogger(ServiceManager.class);
-        ListAppender<ILoggingEvent> said = new ListAppender<>();
-        said.start();
-        logger.addAppender(said);
+        ListAppender<ILoggingEvent> appender = new ListAppender<>();
+        appender.start();
+        logger.addAppender(appender);
         String gone = directory.resolve("gone").toString();
         try (ServiceManager manager = ServiceManager.of(Map.of("NOTIFY_SOCKET", gone))) {
             manager.ready();
         } finally {
-            logger.detachAppender(said);
+            logger.detachAppender(appender);
         }
-        assertThat(said.list).singleElement().satisfies(event -> assertThat(event.getFormattedMessage())
+        assertThat(appender.list).singleElement().satisfies(event -> assertThat(event.getFormattedMessage())
                 .startsWith("Could not send READY=1 to the service manager")
                 .contains(gone));
     }

@@ -24,16 +24,14 @@ final class IdleBenchmark {
     private IdleBenchmark() {}
 
     public static void main(String[] args) throws Exception {
-        Path folder = Path.of(args[0]);
-        try (ExternalKubernetes store = ExternalKubernetes.open(folder, true)) {
-            measure(
-                    store,
-                    () -> sum(store.server().metrics(), "apiserver_request_total.*resource=\"(pods|endpoints)\".*"));
+        Path directory = Path.of(args[0]);
+        try (ExternalKubernetes dcs = ExternalKubernetes.open(directory, true)) {
+            measure(dcs, () -> sum(dcs.server().metrics(), "apiserver_request_total.*resource=\"(pods|endpoints)\".*"));
         }
-        try (ExternalDcs store = new EtcdClusterIT().open(folder)) {
-            measure(store, () -> {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory)) {
+            measure(dcs, () -> {
                 double calls = 0;
-                for (Object host : (List<?>) store.settings().get("hosts")) {
+                for (Object host : (List<?>) dcs.settings().get("hosts")) {
                     try (InputStream in =
                             URI.create("http://" + host + "/metrics").toURL().openStream()) {
                         calls += sum(
@@ -52,9 +50,9 @@ final class IdleBenchmark {
      *
      * @param calls returns the total number of requests so far, from the DCS servers' own metrics
      */
-    private static void measure(ExternalDcs store, Callable<Double> calls) throws Exception {
+    private static void measure(ExternalDcs dcs, Callable<Double> calls) throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("idle", 3, new LocalCluster.Timers(30, 10, 10))
-                .withDcs(store.section(), store.settings())
+                .withDcs(dcs.section(), dcs.settings())
                 .started()) {
             TimeUnit.SECONDS.sleep(60);
             double before = calls.call();
@@ -66,8 +64,7 @@ final class IdleBenchmark {
                 kilobytes += sum(Files.readString(status).replace(" kB", ""), "VmRSS.*");
             }
             System.out.printf(
-                    "| %s | %.0f MB | %.0f |%n",
-                    store.provider(), kilobytes / 3 / 1024, (calls.call() - before) / 3 / 2);
+                    "| %s | %.0f MB | %.0f |%n", dcs.provider(), kilobytes / 3 / 1024, (calls.call() - before) / 3 / 2);
         }
     }
 

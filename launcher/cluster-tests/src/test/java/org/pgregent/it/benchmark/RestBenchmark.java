@@ -84,15 +84,15 @@ final class RestBenchmark {
         System.out.println();
         System.out.println("| Clients | Connections | Checks a second | Median | 99 of 100 within |");
         System.out.println("| --- | --- | --- | --- | --- |");
-        for (boolean kept : new boolean[] {true, false}) {
+        for (boolean keepAlive : new boolean[] {true, false}) {
             for (int clients : new int[] {1, 10, 100}) {
                 // The first wrk run is a warm-up; only the second is reported.
-                wrk(leader, clients, kept, 2);
-                String report = wrk(leader, clients, kept, 5);
+                wrk(leader, clients, keepAlive, 2);
+                String report = wrk(leader, clients, keepAlive, 5);
                 System.out.printf(
                         "| %d | %s | %s | %s | %s |%n",
                         clients,
-                        kept ? "kept" : "new for each",
+                        keepAlive ? "kept" : "new for each",
                         found("Requests/sec:\\s+(\\d+)", report),
                         found("50%\\s+(\\S+)", report),
                         found("99%\\s+(\\S+)", report));
@@ -101,11 +101,11 @@ final class RestBenchmark {
         System.out.println();
     }
 
-    private static String wrk(DemoNode leader, int clients, boolean kept, int seconds)
+    private static String wrk(DemoNode leader, int clients, boolean keepAlive, int seconds)
             throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(
                 List.of("wrk", "-t1", "-c" + clients, "-d" + seconds + "s", "--latency", leader.url("/primary")));
-        if (!kept) {
+        if (!keepAlive) {
             command.addAll(List.of("-H", "Connection: close"));
         }
         Process process = new ProcessBuilder(command).redirectErrorStream(true).start();

@@ -11,7 +11,8 @@ class DocSectionTest {
     @Test
     void theTestsKnowEverySectionWithCommands() throws IOException {
         assertThat(DocSection.commandsByHeading())
-                .containsOnlyKeys(
-                        Stream.of(DocSection.values()).map(page -> page.heading).toList());
+                .containsOnlyKeys(Stream.of(DocSection.values())
+                        .map(section -> section.heading)
+                        .toList());
     }
 }

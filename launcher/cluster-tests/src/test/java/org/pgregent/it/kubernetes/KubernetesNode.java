@@ -11,7 +11,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.Callable;
-import org.pgregent.dcs.testkit.WaitRanOut;
+import org.pgregent.dcs.testkit.WaitTimedOut;
 
 /**
  * A single-node Kubernetes cluster, run by {@code bin/dev/test-kubernetes}. It shuts down when this JVM exits, at the
@@ -52,13 +52,13 @@ public final class KubernetesNode implements AutoCloseable {
         String line = script.inputReader(StandardCharsets.UTF_8).readLine();
         if (line == null && script.waitFor() == CANNOT_RUN_HERE) {
             System.out.println(
-                    "NOT TESTED: pods in Kubernetes, which need root and micromamba; bin/dev/test-kubernetes says what is missing");
+                    "NOT TESTED: pods in Kubernetes, which need root and micromamba; bin/dev/test-kubernetes reports what is missing");
             abort("no Kubernetes");
         }
         assertThat(line).as("the answer of bin/dev/test-kubernetes").startsWith("ready ");
-        Path folder = Path.of(line.substring("ready ".length()));
-        Files.createSymbolicLink(folder.resolve("examples"), REPOSITORY.resolve("examples"));
-        return new KubernetesNode(script, folder);
+        Path directory = Path.of(line.substring("ready ".length()));
+        Files.createSymbolicLink(directory.resolve("examples"), REPOSITORY.resolve("examples"));
+        return new KubernetesNode(script, directory);
     }
 
     /**
@@ -93,7 +93,7 @@ public final class KubernetesNode implements AutoCloseable {
         String output = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         if (shell.waitFor() != 0) {
             throw new IOException(
-                    commands + "\nended with " + shell.exitValue() + ":\n" + output + Files.readString(errors));
+                    commands + "\nexited with code " + shell.exitValue() + ":\n" + output + Files.readString(errors));
         }
         Files.delete(errors);
         return output.strip();
@@ -115,7 +115,7 @@ public final class KubernetesNode implements AutoCloseable {
             }
             Thread.sleep(1000);
         }
-        throw new WaitRanOut("waited in vain for " + what + "\n" + last + "\n" + logs());
+        throw new WaitTimedOut("waited in vain for " + what + "\n" + last + "\n" + logs());
     }
 
     String logs() throws IOException, InterruptedException {

@@ -64,7 +64,8 @@ class KubernetesPageIT {
         pods.awaitHealthy();
         assertThat(node.run("kubectl logs pg-0")).contains("Changed the mode of the data directory");
         node.run("kubectl debug pg-0 --copy-to=twin --set-image=postgres=localhost/pgregent:dev --profile=restricted");
-        node.await("the refusal", () -> node.run("kubectl logs twin").contains("this agent can start after"));
+        node.await("the second pod's agent to refuse to start", () -> node.run("kubectl logs twin")
+                .contains("this agent can start after"));
         node.run("kubectl delete pod twin");
     }
 

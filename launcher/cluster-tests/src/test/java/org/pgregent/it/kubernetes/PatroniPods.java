@@ -46,7 +46,8 @@ public final class PatroniPods {
 
     public static Pods install(KubernetesNode node) throws IOException, InterruptedException {
         if (!Files.exists(Path.of("/usr/lib/postgresql/15/bin/postgres"))) {
-            System.out.println("NOT TESTED: the move from Patroni in Kubernetes, which needs Debian's PostgreSQL 15");
+            System.out.println(
+                    "NOT TESTED: the migration from Patroni in Kubernetes, which needs Debian's PostgreSQL 15");
             abort("no PostgreSQL 15");
         }
         node.run(INSTALL);

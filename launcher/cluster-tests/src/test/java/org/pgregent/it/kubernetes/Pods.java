@@ -30,7 +30,7 @@ public record Pods(KubernetesNode node, String scope, String password) {
                                 + " -o jsonpath='{range .items[?(@.status.podIP)]}{.metadata.name} {.status.podIP}{\"\\n\"}{end}'")
                 .lines()
                 .map(line -> line.split(" ", 2))
-                .collect(Collectors.toMap(words -> words[0], words -> words[1]));
+                .collect(Collectors.toMap(fields -> fields[0], fields -> fields[1]));
     }
 
     public String primary() throws IOException, InterruptedException, SQLException {

@@ -35,14 +35,14 @@ final class CheckCommand extends CtlCommand {
             readDcs(check, config.basePath(config.scope().get()));
         }
         check.hints().forEach(hint -> terminal().println(hint + " (hint)"));
-        boolean canMove = check.obstacles().isEmpty();
+        boolean canMigrate = check.obstacles().isEmpty();
         terminal()
                 .println(
-                        canMove
+                        canMigrate
                                 ? "This cluster can be migrated to pgregent."
                                 : "This cluster cannot be migrated to pgregent yet:");
         check.obstacles().forEach(obstacle -> terminal().println("  " + obstacle));
-        return canMove ? 0 : 1;
+        return canMigrate ? 0 : 1;
     }
 
     private void readDcs(MigrationCheck check, String path) {

@@ -89,7 +89,7 @@ final class CtlWarmUp {
     private static void load(String name) {
         try {
             Class.forName(name, false, CtlWarmUp.class.getClassLoader());
-        } catch (ClassNotFoundException | LinkageError notHere) {
+        } catch (ClassNotFoundException | LinkageError missingDependency) {
             System.err.println("Skipping a class that cannot be loaded: " + name);
         }
     }

@@ -63,23 +63,23 @@ final class ExplainCommand extends CtlCommand {
     @Override
     int run() throws CtlException {
         String url = url();
-        Map<String, Object> answer = fetchExplanation(url);
+        Map<String, Object> response = fetchExplanation(url);
         if (format.isPresent()) {
             terminal()
                     .println(
                             format.get() == DataFormat.json
-                                    ? Json.spaced(answer)
-                                    : Yamls.block(answer).stripTrailing());
+                                    ? Json.spaced(response)
+                                    : Yamls.block(response).stripTrailing());
             return 0;
         }
         terminal()
-                .println(answer.get("name") + ": " + answer.get("role") + ", " + answer.get("state")
-                        + (Boolean.TRUE.equals(answer.get("leads")) ? leadershipBasis(answer) : ""));
-        if (answer.get("decision") instanceof Map<?, ?> decision) {
+                .println(response.get("name") + ": " + response.get("role") + ", " + response.get("state")
+                        + (Boolean.TRUE.equals(response.get("leads")) ? leadershipBasis(response) : ""));
+        if (response.get("decision") instanceof Map<?, ?> decision) {
             terminal().println("  " + decision.get("action") + ", because " + decision.get("because"));
             terminal().println("  decided at " + decision.get("at") + " by the rule " + decision.get("rule"));
         }
-        Map<String, Object> rest = new LinkedHashMap<>(answer);
+        Map<String, Object> rest = new LinkedHashMap<>(response);
         rest.keySet().removeAll(FORMATTED_KEYS);
         if (!rest.isEmpty()) {
             terminal().println("");
@@ -87,11 +87,11 @@ final class ExplainCommand extends CtlCommand {
         }
         printList(
                 "Earlier decisions",
-                answer.get("changes"),
+                response.get("changes"),
                 each -> each.get("at") + " " + each.get("action") + ", because " + each.get("because"));
         printList(
                 "Eligible to become leader",
-                answer.get("candidates"),
+                response.get("candidates"),
                 each -> each.get("name")
                         + (Boolean.TRUE.equals(each.get("eligible")) ? ": yes, " : ": no, ")
                         + each.get("because"));
@@ -124,20 +124,20 @@ final class ExplainCommand extends CtlCommand {
 
     private Map<String, Object> fetchExplanation(String url) throws CtlException {
         try {
-            Answer answer = connector().api().get(url + "/regent/explain");
-            return Json.object(answer.body())
-                    .filter(document -> answer.isOk() && document.containsKey("name"))
+            Answer response = connector().api().get(url + "/regent/explain");
+            return Json.object(response.body())
+                    .filter(document -> response.isOk() && document.containsKey("name"))
                     .orElseThrow(
                             () -> new CtlException(
-                                    url + " did not return an explanation, " + answer.describe()
+                                    url + " did not return an explanation, " + response.describe()
                                             + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
         } catch (IOException e) {
             throw new CtlException(url + " is not reachable: " + FailureMessages.of(e));
         }
     }
 
-    private static String leadershipBasis(Map<String, Object> answer) {
-        return answer.get("failsafe") instanceof Map<?, ?> failsafe && failsafe.containsKey("remaining_seconds")
+    private static String leadershipBasis(Map<String, Object> response) {
+        return response.get("failsafe") instanceof Map<?, ?> failsafe && failsafe.containsKey("remaining_seconds")
                 ? ", remains leader in failsafe mode"
                 : ", holds the leader key";
     }

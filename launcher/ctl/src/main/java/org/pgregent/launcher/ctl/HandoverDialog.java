@@ -78,17 +78,17 @@ final class HandoverDialog {
     }
 
     private Optional<String> candidate(ClusterState state) throws CtlException {
-        List<String> fit = state.members().stream()
+        List<String> eligible = state.members().stream()
                 .filter(member -> !member.leads() && member.mayLead())
                 .map(Member::name)
                 .sorted()
                 .toList();
-        if (fit.isEmpty()) {
+        if (eligible.isEmpty()) {
             throw new CtlException("No candidates found to " + options.action() + " to");
         }
         Optional<String> named = options.candidate();
         if (named.isEmpty() && !options.force()) {
-            String names = fit.stream().collect(Collectors.joining("', '", "['", "']"));
+            String names = eligible.stream().collect(Collectors.joining("', '", "['", "']"));
             named = Optional.of(terminal.prompt("Candidate " + names, Optional.of("")));
         }
         named = named.filter(name -> !name.isEmpty());
@@ -102,7 +102,7 @@ final class HandoverDialog {
         if (state.leader().filter(leader -> leader.name().equals(name)).isPresent()) {
             throw new CtlException("Member " + name + " is already the leader of cluster " + state.scope());
         }
-        if (!fit.contains(name)) {
+        if (!eligible.contains(name)) {
             throw new CtlException(
                     "Member " + name + " does not exist in cluster " + state.scope() + " or is tagged as nofailover");
         }
@@ -144,7 +144,7 @@ final class HandoverDialog {
         }
     }
 
-    /** Returns whether synchronous mode is on but the candidate is asynchronous, so it may lack commits. */
+    /** Returns whether synchronous mode is on and the candidate is an asynchronous standby, which may lack commits. */
     private boolean isAsynchronous(ClusterState state, String candidate) throws CtlException {
         Optional<Object> mode =
                 cluster.config().map(SharedConfig::document).map(document -> document.get("synchronous_mode"));

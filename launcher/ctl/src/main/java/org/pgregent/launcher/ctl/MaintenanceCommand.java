@@ -78,9 +78,9 @@ abstract class MaintenanceCommand extends CtlCommand {
     /** Waits until all members report the new pause state, for at most one HA cycle (loop_wait + 1 s). */
     private void awaitPauseState(Cluster cluster) throws CtlException {
         long seconds = LoopWait.of(cluster) + 1;
-        long end = System.nanoTime() + Duration.ofSeconds(seconds).toNanos();
+        long deadline = System.nanoTime() + Duration.ofSeconds(seconds).toNanos();
         List<String> unaware = cluster.membersUnawareOfPause(pause);
-        while (!unaware.isEmpty() && System.nanoTime() - end < 0) {
+        while (!unaware.isEmpty() && System.nanoTime() - deadline < 0) {
             terminal().sleep(Duration.ofMillis(250));
             unaware = cluster.membersUnawareOfPause(pause);
         }

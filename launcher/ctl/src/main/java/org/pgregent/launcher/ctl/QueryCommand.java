@@ -97,13 +97,13 @@ final class QueryCommand extends CtlCommand {
             throw new CtlException("You need to specify either --command or --file");
         }
         String sql = command.isPresent() ? command.get() : text(file.get());
-        Credentials login = credentials();
+        Credentials credentials = credentials();
         repeat.run(terminal(), () -> {
             Optional<Member> chosen = MemberLookup.find(cluster(name).state(), role, member);
-            Listing answer = chosen.isPresent()
-                    ? new QueryRunner(terminal(), login, database).run(chosen.get(), role, sql)
+            Listing result = chosen.isPresent()
+                    ? new QueryRunner(terminal(), credentials, database).run(chosen.get(), role, sql)
                     : QueryRunner.errorRow(terminal(), "No connection" + describeTarget() + " is available");
-            String text = format == Format.tsv ? answer.tsv(delimiter) : answer.text(format, Optional.empty());
+            String text = format == Format.tsv ? result.tsv(delimiter) : result.text(format, Optional.empty());
             if (!text.isEmpty()) {
                 terminal().println(text);
             }
@@ -129,7 +129,7 @@ final class QueryCommand extends CtlCommand {
         }
     }
 
-    /** The login for a query. Without a password, the JDBC driver looks for one, for example in ~/.pgpass. */
+    /** The credentials for a query. Without a password, the JDBC driver looks for one, for example in ~/.pgpass. */
     record Credentials(String user, Optional<String> password) {
         @Override
         public String toString() {

@@ -45,7 +45,7 @@ final class QueryRunner {
         return listing;
     }
 
-    /** Runs the SQL. First verifies {@code role} on the server, because the DCS may be slightly out of date. */
+    /** Runs the SQL. First checks that the server really has the role, because the DCS may be out of date. */
     Listing run(Member member, Optional<Roles> role, String sql) {
         try (Connection connection = connect(member);
                 Statement statement = connection.createStatement()) {
@@ -83,8 +83,8 @@ final class QueryRunner {
     }
 
     private static boolean isInRecovery(Statement statement) throws SQLException {
-        try (ResultSet answer = statement.executeQuery("SELECT pg_catalog.pg_is_in_recovery()")) {
-            return answer.next() && answer.getBoolean(1);
+        try (ResultSet result = statement.executeQuery("SELECT pg_catalog.pg_is_in_recovery()")) {
+            return result.next() && result.getBoolean(1);
         }
     }
 
@@ -94,8 +94,8 @@ final class QueryRunner {
         boolean rows = statement.execute(sql);
         while (rows || statement.getUpdateCount() >= 0) {
             if (rows) {
-                try (ResultSet answer = statement.getResultSet()) {
-                    last = listing(answer);
+                try (ResultSet result = statement.getResultSet()) {
+                    last = listing(result);
                 }
             }
             rows = statement.getMoreResults();
@@ -103,24 +103,24 @@ final class QueryRunner {
         return last;
     }
 
-    private static Listing listing(ResultSet answer) throws SQLException {
-        ResultSetMetaData about = answer.getMetaData();
+    private static Listing listing(ResultSet result) throws SQLException {
+        ResultSetMetaData metadata = result.getMetaData();
         List<Column> columns = new ArrayList<>();
         List<String> types = new ArrayList<>();
-        for (int i = 1; i <= about.getColumnCount(); i++) {
-            columns.add(Column.left(about.getColumnLabel(i)));
-            types.add(about.getColumnTypeName(i));
+        for (int i = 1; i <= metadata.getColumnCount(); i++) {
+            columns.add(Column.left(metadata.getColumnLabel(i)));
+            types.add(metadata.getColumnTypeName(i));
         }
         Listing listing = new Listing(columns);
-        while (answer.next()) {
+        while (result.next()) {
             List<Cell> row = new ArrayList<>();
             for (int i = 1; i <= columns.size(); i++) {
                 String type = types.get(i - 1);
-                String text = answer.getString(i);
+                String text = result.getString(i);
                 row.add(
                         text != null && SqlValue.isList(type)
                                 ? SqlValue.list(
-                                        type, (Object[]) answer.getArray(i).getArray())
+                                        type, (Object[]) result.getArray(i).getArray())
                                 : SqlValue.of(type, text));
             }
             listing.add(row);

@@ -116,9 +116,9 @@ final class ReinitCommand extends CtlCommand {
         return answer.isOk();
     }
 
-    private Answer sendRequest(Member member, boolean now) throws IOException, CtlException {
+    private Answer sendRequest(Member member, boolean cancelRunningTask) throws IOException, CtlException {
         Map<String, Object> body = new LinkedHashMap<>();
-        body.put("force", now);
+        body.put("force", cancelRunningTask);
         body.put("from_leader", fromLeader);
         Answer answer = connector()
                 .api()
@@ -159,7 +159,7 @@ final class ReinitCommand extends CtlCommand {
                             .body())
                     .filter(status -> !"creating replica".equals(status.get("state")))
                     .isPresent();
-        } catch (IOException silent) {
+        } catch (IOException unreachable) {
             return false;
         }
     }

@@ -140,11 +140,13 @@ final class RestartCommand extends CtlCommand {
     }
 
     /** Restarts one member and returns the exit code: 1 if it did not answer, so that scripts do not assume success. */
-    private int restart(Member member, Map<String, Object> body, boolean later) throws CtlException {
+    private int restart(Member member, Map<String, Object> body, boolean isScheduled) throws CtlException {
         String name = member.name();
         String url = MemberSelection.api(member) + "/restart";
         try {
-            if (later && selection.force && !member.map("scheduled_restart").isEmpty()) {
+            if (isScheduled
+                    && selection.force
+                    && !member.map("scheduled_restart").isEmpty()) {
                 connector().api().send("DELETE", url, Optional.empty(), MemberApi.SHORT_TIMEOUT);
             }
             Answer answer = connector().api().send("POST", url, Optional.of(body), MemberApi.LONG_TIMEOUT);

@@ -60,7 +60,7 @@ abstract class StandbyClusterCommand extends CtlCommand {
         return 0;
     }
 
-    private void sendPatch(Member leader, Map<String, Object> change, String failed) throws CtlException {
+    private void sendPatch(Member leader, Map<String, Object> change, String errorPrefix) throws CtlException {
         String url = MemberSelection.api(leader);
         try {
             rejectPgregent(url);
@@ -68,21 +68,21 @@ abstract class StandbyClusterCommand extends CtlCommand {
                     connector().api().send("PATCH", url + "/config", Optional.of(change), MemberApi.SHORT_TIMEOUT);
             if (!answer.isOk()) {
                 // The message prefix is repeated on purpose, because patronictl also prints it twice.
-                throw new CtlException(failed + failed + "/config PATCH " + answer.describe());
+                throw new CtlException(errorPrefix + errorPrefix + "/config PATCH " + answer.describe());
             }
         } catch (IOException e) {
-            throw new CtlException(failed + FailureMessages.of(e));
+            throw new CtlException(errorPrefix + FailureMessages.of(e));
         }
     }
 
-    /** Throws if the leader runs pgregent, which does not support standby clusters and would elect no leader. */
+    /** Throws if the leader runs pgregent, which does not support standby clusters: no leader would be elected. */
     private void rejectPgregent(String url) throws IOException, CtlException {
         Answer answer = connector().api().get(url + "/regent/explain");
-        boolean ours = answer.isOk()
+        boolean runsPgregent = answer.isOk()
                 && Json.object(answer.body())
                         .filter(document -> document.containsKey("changes"))
                         .isPresent();
-        if (ours || answer.status() == 403) {
+        if (runsPgregent || answer.status() == 403) {
             throw new CtlException("pgregent does not support standby clusters yet: nothing was changed");
         }
     }

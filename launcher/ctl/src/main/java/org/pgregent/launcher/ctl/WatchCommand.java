@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
         footer = {
             "",
             "  regentctl watch                          run until Ctrl-C",
-            "  regentctl watch --looks 60 >> changes.log"
+            "  regentctl watch --count 60 >> changes.log"
         })
 final class WatchCommand extends CtlCommand {
 
@@ -38,7 +38,7 @@ final class WatchCommand extends CtlCommand {
     @Option(names = "--every", paramLabel = "SECONDS", description = "Seconds between updates; 1 by default.")
     private double seconds = 1;
 
-    @Option(names = "--looks", paramLabel = "N", description = "Exit after this number of updates.")
+    @Option(names = "--count", paramLabel = "N", description = "Exit after this number of updates.")
     private long maxUpdates = Long.MAX_VALUE;
 
     private final Deque<String> changes = new ArrayDeque<>();
@@ -66,13 +66,13 @@ final class WatchCommand extends CtlCommand {
             ClusterState state = cluster(name).state();
             table = new MemberTable(state).list(Format.pretty, false);
             compare(state);
-        } catch (CtlException.Aborted ended) {
-            throw ended;
-        } catch (CtlException silent) {
+        } catch (CtlException.Aborted aborted) {
+            throw aborted;
+        } catch (CtlException failure) {
             if (first) {
-                throw silent;
+                throw failure;
             }
-            table = silent.getMessage();
+            table = failure.getMessage();
         }
         if (terminal().isInteractive()) {
             terminal().clear();

@@ -31,14 +31,14 @@ class AbortTest {
                 "remove bench",
                 "query --password -c x"
             })
-    void endOfInputAborts(String words) throws Exception {
-        CtlFixture stage = new CtlFixture("07-scheduled", Map.of()).withClusterResponses();
-        Map<String, String> before = stage.keys();
-        CtlInProcess.Result ran = stage.run("", words.split(" "));
-        assertThat(ran.exit()).isEqualTo(1);
-        assertThat(ran.stderr()).isEqualTo("Aborted!\n");
-        assertThat(stage.keys()).isEqualTo(before);
-        assertThat(stage.requests).allMatch(request -> request.contains(" GET "));
+    void endOfInputAborts(String commandLine) throws Exception {
+        CtlFixture fixture = new CtlFixture("07-scheduled", Map.of()).withClusterResponses();
+        Map<String, String> before = fixture.keys();
+        CtlInProcess.Result result = fixture.run("", commandLine.split(" "));
+        assertThat(result.exit()).isEqualTo(1);
+        assertThat(result.stderr()).isEqualTo("Aborted!\n");
+        assertThat(fixture.keys()).isEqualTo(before);
+        assertThat(fixture.requests).allMatch(request -> request.contains(" GET "));
     }
 
     /** Runs the command as its own process and sends it SIGINT, as Ctrl-C does. */

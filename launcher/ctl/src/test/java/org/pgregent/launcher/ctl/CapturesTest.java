@@ -85,11 +85,11 @@ class CapturesTest {
     }
 
     private static void compare(String situation, Command command, Optional<String> apiUrl) throws Exception {
-        CtlFixture stage = new CtlFixture(situation, Map.of()).withClusterResponses();
-        CtlInProcess.Result ran = stage.run(apiUrl, "", command.line().split(" "));
-        assertThat(comparable(ran.stdout())).isEqualTo(comparable(command.stdout()));
-        assertThat(ran.stderr()).isEqualTo(command.stderr());
-        assertThat(ran.exit()).isEqualTo(command.exit());
+        CtlFixture fixture = new CtlFixture(situation, Map.of()).withClusterResponses();
+        CtlInProcess.Result result = fixture.run(apiUrl, "", command.line().split(" "));
+        assertThat(comparable(result.stdout())).isEqualTo(comparable(command.stdout()));
+        assertThat(result.stderr()).isEqualTo(command.stderr());
+        assertThat(result.exit()).isEqualTo(command.exit());
     }
 
     private static String comparable(String text) {

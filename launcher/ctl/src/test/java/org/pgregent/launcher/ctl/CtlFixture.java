@@ -113,21 +113,21 @@ public final class CtlFixture implements MemberApi {
      */
     Result run(Optional<String> apiUrl, String input, String... arguments) throws ConfigException {
         ClientConfig config = ClientConfig.read(Optional.empty(), Map.of("PATRONI_SCOPE", "bench"), Optional.empty());
-        ClusterConnector links = new ClusterConnector(config, apiUrl, this, () -> new MemoryDcs(server));
-        return CtlInProcess.run(input, environment, Optional.of(links), arguments);
+        ClusterConnector connector = new ClusterConnector(config, apiUrl, this, () -> new MemoryDcs(server));
+        return CtlInProcess.run(input, environment, Optional.of(connector), arguments);
     }
 
     @Override
     public Answer send(String method, String url, Optional<Map<String, Object>> body, Duration timeout)
             throws IOException {
-        String place = url.replaceFirst("http://[^:/]*:", "").replaceFirst("/", " " + method + " /");
+        String endpoint = url.replaceFirst("http://[^:/]*:", "").replaceFirst("/", " " + method + " /");
         String path = method + " " + url.replaceFirst("http://[^/]*", "");
-        requests.add((place + " " + body.map(Json::spaced).orElse("")).strip());
+        requests.add((endpoint + " " + body.map(Json::spaced).orElse("")).strip());
         if (!(answers.get(path) instanceof List<?> answer)) {
             return new Answer(404, "");
         }
         if (answer.get(0) instanceof List) {
-            int time = requestCounts.merge(place, 1, Integer::sum);
+            int time = requestCounts.merge(endpoint, 1, Integer::sum);
             answer = (List<?>) answer.get(Math.min(time, answer.size()) - 1);
         }
         int status = (Integer) answer.get(0);

@@ -25,14 +25,14 @@ public final class CtlInProcess {
      * Runs a command and returns its exit code and output.
      *
      * @param input the text that the user types
-     * @param links connections to use instead of those that the options and the configuration specify
+     * @param connector if present, replaces the configured connection to the cluster
      */
     static Result run(
-            String input, Map<String, String> environment, Optional<ClusterConnector> links, String... arguments) {
+            String input, Map<String, String> environment, Optional<ClusterConnector> connector, String... arguments) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Terminal terminal = new Terminal(new StringReader(input), printer(out), printer(err), false, Clock.systemUTC());
-        int exit = CtlMain.run(terminal, environment, links, arguments);
+        int exit = CtlMain.run(terminal, environment, connector, arguments);
         return new Result(exit, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }
 

@@ -25,7 +25,7 @@ class DialoguesTest {
      * differently. Maps the reason for a difference to the names of the sessions that it affects.
      */
     private static final Map<String, Set<String>> INTENDED_DIFFERENCES = Map.of(
-            "the reason why nobody answers is in Java's words, and told in JSON, too",
+            "connection errors use Java's messages, and are also reported in JSON output",
                     Set.of(
                             "version unreachable",
                             "demote-cluster unreachable",
@@ -35,9 +35,10 @@ class DialoguesTest {
                             "query nobody, pretty",
                             "query nobody, json",
                             "query role any"),
-            "what looks like a date is a text, and no crash", Set.of("edit-config text"),
-            "nobody is asked whether to restart nobody", Set.of("restart pending asks of nobody"),
-            "no crash: the other members are asked, too", Set.of("restart while one does not answer"));
+            "a value that looks like a date is kept as a string instead of causing a crash", Set.of("edit-config text"),
+            "there is no confirmation prompt if no member needs a restart", Set.of("restart pending asks of nobody"),
+            "an unreachable member causes no crash, and the other members are still restarted",
+                    Set.of("restart while one does not answer"));
 
     @TestFactory
     Stream<DynamicTest> matchPatronictl() throws IOException {
@@ -49,35 +50,36 @@ class DialoguesTest {
     }
 
     private static void replay(Map<String, Object> dialogue) throws Exception {
-        CtlFixture stage = new CtlFixture(dialogue.get("situation").toString(), map(dialogue, "changed"));
-        stage.answers(map(dialogue, "answers"));
-        Map<String, String> before = stage.keys();
+        CtlFixture fixture = new CtlFixture(dialogue.get("situation").toString(), map(dialogue, "changed"));
+        fixture.answers(map(dialogue, "answers"));
+        Map<String, String> before = fixture.keys();
         String[] arguments = strings(dialogue, "args").toArray(String[]::new);
-        CtlInProcess.Result ran = stage.run(dialogue.getOrDefault("input", "").toString(), arguments);
+        CtlInProcess.Result result =
+                fixture.run(dialogue.getOrDefault("input", "").toString(), arguments);
         int exit = (Integer) dialogue.get("exit");
-        assertThat(ran.exit()).as(ran.toString()).isEqualTo(exit);
+        assertThat(result.exit()).as(result.toString()).isEqualTo(exit);
         if (exit == 2) {
-            assertThat(ran.stderr()).startsWith("Usage: regentctl").contains("\nTry 'regentctl", "\nError: ");
+            assertThat(result.stderr()).startsWith("Usage: regentctl").contains("\nTry 'regentctl", "\nError: ");
             return;
         }
         String stdout = String.join("\n", strings(dialogue, "stdout"));
-        boolean closed = !stdout.isEmpty() && !dialogue.containsKey("open_end");
-        assertThat(comparable(ran.stdout())).isEqualTo(comparable(closed ? stdout + "\n" : stdout));
+        boolean endsWithNewline = !stdout.isEmpty() && !dialogue.containsKey("open_end");
+        assertThat(comparable(result.stdout())).isEqualTo(comparable(endsWithNewline ? stdout + "\n" : stdout));
         if (dialogue.get("stderr") instanceof List) {
-            assertThat(ran.stderr()
+            assertThat(result.stderr()
                             .lines()
                             .filter(DialoguesTest::isAlsoPrintedByPatronictl)
                             .toList())
                     .isEqualTo(strings(dialogue, "stderr"));
         }
-        assertThat(normalized(stage.requests))
+        assertThat(normalized(fixture.requests))
                 .isEqualTo(withoutRetries(normalized(strings(dialogue, "requests")), map(dialogue, "answers")));
-        Map<String, Object> wrote = new TreeMap<>();
-        Map<String, String> after = stage.keys();
+        Map<String, Object> dcsWrites = new TreeMap<>();
+        Map<String, String> after = fixture.keys();
         Stream.concat(before.keySet().stream(), after.keySet().stream())
                 .filter(key -> !String.valueOf(before.get(key)).equals(String.valueOf(after.get(key))))
-                .forEach(key -> wrote.put(key, after.get(key)));
-        assertThat(wrote).isEqualTo(map(dialogue, "wrote"));
+                .forEach(key -> dcsWrites.put(key, after.get(key)));
+        assertThat(dcsWrites).isEqualTo(map(dialogue, "wrote"));
     }
 
     private static Map<String, Object> map(Map<String, Object> dialogue, String field) {
@@ -104,10 +106,10 @@ class DialoguesTest {
     private static List<String> withoutRetries(List<String> requests, Map<String, Object> answers) {
         List<String> sent = new ArrayList<>();
         for (String request : requests) {
-            String asked = request.replaceFirst("^\\d+ (\\S+ \\S+).*", "$1");
-            boolean silent = answers.get(asked) instanceof List<?> answer
+            String methodAndPath = request.replaceFirst("^\\d+ (\\S+ \\S+).*", "$1");
+            boolean unreachable = answers.get(methodAndPath) instanceof List<?> answer
                     && answer.get(0).equals(0);
-            if (!silent || !sent.contains(request)) {
+            if (!unreachable || !sent.contains(request)) {
                 sent.add(request);
             }
         }

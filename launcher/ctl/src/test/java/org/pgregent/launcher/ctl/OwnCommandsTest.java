@@ -22,14 +22,14 @@ class OwnCommandsTest {
 
     private static final Optional<String> MEMBER = Optional.of("http://127.0.0.1:15501");
 
-    private static CtlFixture stage() throws Exception {
+    private static CtlFixture newFixture() throws Exception {
         return new CtlFixture("01-three-nodes", Map.of()).withClusterResponses();
     }
 
     @Test
     void explainsInSentences() throws Exception {
-        CtlFixture stage = stage();
-        stage.answers(Map.of(
+        CtlFixture fixture = newFixture();
+        fixture.answers(Map.of(
                 "GET /regent/explain",
                 List.of(
                         200,
@@ -55,67 +55,67 @@ class OwnCommandsTest {
                                 "candidates",
                                 List.of(Map.of(
                                         "name", "n1", "eligible", false, "because", "its timeline is older"))))));
-        assertThat(stage.run("", "explain").stdout())
+        assertThat(fixture.run("", "explain").stdout())
                 .endsWith("\nEligible to become leader\n  n1: no, its timeline is older\n")
                 .startsWith("n0: primary, running, holds the leader key\n  Wait, because all is well\n");
-        assertThat(stage.requests).contains("15500 GET /regent/explain");
-        assertThat(stage.run("", "explain", "-f", "json").stdout()).contains("\"because\": \"all is well\"");
+        assertThat(fixture.requests).contains("15500 GET /regent/explain");
+        assertThat(fixture.run("", "explain", "-f", "json").stdout()).contains("\"because\": \"all is well\"");
     }
 
     @Test
     void anAgentWithoutExplainGivesAClearError() throws Exception {
-        CtlInProcess.Result ran = stage().run("", "explain", "-m", "n1");
-        assertThat(ran.exit()).isEqualTo(1);
-        assertThat(ran.stderr())
+        CtlInProcess.Result result = newFixture().run("", "explain", "-m", "n1");
+        assertThat(result.exit()).isEqualTo(1);
+        assertThat(result.stderr())
                 .startsWith("Error: http://127.0.0.1:15501 did not return an explanation")
                 .contains("Patroni");
     }
 
     @Test
     void rejectsUnsupportedOptions() throws Exception {
-        CtlFixture stage = stage();
+        CtlFixture fixture = newFixture();
         for (String command : List.of("list", "explain", "show-config")) {
-            CtlInProcess.Result ran = stage.run(MEMBER, "", command, "--group", "1");
-            assertThat(ran.exit()).isEqualTo(1);
-            assertThat(ran.stderr()).startsWith("Error: --group and --api-url are mutually exclusive options: ");
+            CtlInProcess.Result result = fixture.run(MEMBER, "", command, "--group", "1");
+            assertThat(result.exit()).isEqualTo(1);
+            assertThat(result.stderr()).startsWith("Error: --group and --api-url are mutually exclusive options: ");
         }
         for (String format : List.of("tsv", "pretty")) {
-            CtlInProcess.Result ran = stage.run("", "explain", "-f", format);
-            assertThat(ran.exit()).isEqualTo(2);
-            assertThat(ran.stderr()).contains("json, yaml, yml").contains("'" + format + "'");
+            CtlInProcess.Result result = fixture.run("", "explain", "-f", format);
+            assertThat(result.exit()).isEqualTo(2);
+            assertThat(result.stderr()).contains("json, yaml, yml").contains("'" + format + "'");
         }
-        assertThat(stage.requests).isEmpty();
+        assertThat(fixture.requests).isEmpty();
     }
 
     /** Without a terminal, {@code watch} prints the table once and then one line per change. */
     @Test
     void watchPrintsOneLinePerChange() throws Exception {
-        CtlFixture stage = stage();
+        CtlFixture fixture = newFixture();
         Map<String, Object> member = Map.of("name", "n0", "role", "leader", "state", "running");
         Map<String, Object> gone = Map.of("name", "n1", "role", "replica", "state", "streaming");
         Map<String, Object> next = Map.of("name", "n1", "role", "leader", "state", "running");
-        stage.answers(Map.of(
+        fixture.answers(Map.of(
                 "GET /cluster",
                 List.of(
                         List.of(200, Map.of("scope", "bench", "members", List.of(member, gone))),
                         List.of(0, ""),
                         List.of(200, Map.of("scope", "bench", "members", List.of(next))))));
-        CtlInProcess.Result ran = stage.run(MEMBER, "", "watch", "--every", "0.01", "--looks", "4");
-        assertThat(ran.exit()).isZero();
-        assertThat(ran.stdout().lines().filter(line -> line.contains("Cluster:")))
+        CtlInProcess.Result result = fixture.run(MEMBER, "", "watch", "--every", "0.01", "--count", "4");
+        assertThat(result.exit()).isZero();
+        assertThat(result.stdout().lines().filter(line -> line.contains("Cluster:")))
                 .hasSize(1);
-        assertThat(ran.stdout()).contains(" n0 left the cluster\n", " n1: replica, streaming -> leader, running\n");
-        assertThat(ran.stdout()).doesNotContain("\u001b");
+        assertThat(result.stdout()).contains(" n0 left the cluster\n", " n1: replica, streaming -> leader, running\n");
+        assertThat(result.stdout()).doesNotContain("\u001b");
     }
 
     @Test
     void commandsThatNeedTheDcsFailWithApiUrl() throws Exception {
-        CtlFixture stage = stage();
-        assertThat(stage.run(MEMBER, "bench\nYes I am aware\nn0\n", "remove", "bench")
+        CtlFixture fixture = newFixture();
+        assertThat(fixture.run(MEMBER, "bench\nYes I am aware\nn0\n", "remove", "bench")
                         .stderr())
                 .isEqualTo(
                         "Error: removing a cluster requires access to the DCS: use -c or --dcs-url instead of --api-url\n");
-        assertThat(stage.run(MEMBER, "", "list", "other").stderr())
+        assertThat(fixture.run(MEMBER, "", "list", "other").stderr())
                 .contains("a member of the cluster bench, not of other");
     }
 
@@ -124,18 +124,18 @@ class OwnCommandsTest {
      * kept.
      */
     @Test
-    void aMemberIsSentTheDifference() throws Exception {
-        CtlFixture stage = stage();
-        stage.answers(Map.of("PATCH /config", List.of(200, Map.of())));
-        CtlInProcess.Result ran = stage.run(
+    void editConfigWithApiUrlSendsOnlyChangedKeys() throws Exception {
+        CtlFixture fixture = newFixture();
+        fixture.answers(Map.of("PATCH /config", List.of(200, Map.of())));
+        CtlInProcess.Result result = fixture.run(
                 MEMBER, "", "edit-config", "-s", "ttl=40", "-p", "wal_keep_size=null", "-p", "work_mem=8MB", "--force");
-        assertThat(ran.stdout()).endsWith("Configuration changed\n");
-        assertThat(stage.requests)
+        assertThat(result.stdout()).endsWith("Configuration changed\n");
+        assertThat(fixture.requests)
                 .contains(
                         "15501 PATCH /config {\"postgresql\": {\"parameters\": {\"wal_keep_size\": null, \"work_mem\":"
                                 + " \"8MB\"}}, \"ttl\": 40}");
-        stage.answers(Map.of("PATCH /config", List.of(409, "changed meanwhile")));
-        assertThat(stage.run(MEMBER, "", "edit-config", "-s", "ttl=40", "--force")
+        fixture.answers(Map.of("PATCH /config", List.of(409, "changed meanwhile")));
+        assertThat(fixture.run(MEMBER, "", "edit-config", "-s", "ttl=40", "--force")
                         .stderr())
                 .isEqualTo("Error: Config modification aborted due to concurrent changes\n");
     }
@@ -146,16 +146,16 @@ class OwnCommandsTest {
      */
     @Test
     void demoteClusterIsRefusedForPgregentAgents() throws Exception {
-        CtlFixture stage = stage();
-        stage.answers(Map.of("GET /regent/explain", List.of(200, Map.of("name", "n0", "changes", List.of()))));
-        CtlInProcess.Result ran = stage.run("", "demote-cluster", "--host", "10.1.0.1", "--force");
-        assertThat(ran.stderr()).contains("does not support standby clusters yet: nothing was changed");
-        assertThat(stage.requests).noneMatch(request -> request.contains("PATCH"));
+        CtlFixture fixture = newFixture();
+        fixture.answers(Map.of("GET /regent/explain", List.of(200, Map.of("name", "n0", "changes", List.of()))));
+        CtlInProcess.Result result = fixture.run("", "demote-cluster", "--host", "10.1.0.1", "--force");
+        assertThat(result.stderr()).contains("does not support standby clusters yet: nothing was changed");
+        assertThat(fixture.requests).noneMatch(request -> request.contains("PATCH"));
     }
 
     @Test
-    void theEditorsTextIsApplied(@TempDir Path folder) throws IOException {
-        Path file = Files.writeString(folder.resolve("change.yml"), "ttl: 40\nslots: null\n");
+    void editConfigReadsAYamlFile(@TempDir Path directory) throws IOException {
+        Path file = Files.writeString(directory.resolve("change.yml"), "ttl: 40\nslots: null\n");
         assertThat(ConfigFileReader.read(file)).containsEntry("ttl", 40).containsEntry("slots", null);
     }
 
@@ -172,7 +172,7 @@ class OwnCommandsTest {
 
     @Test
     void theShellCompletesEveryCommand() throws Exception {
-        String script = stage().run("", "completion", "bash").stdout();
+        String script = newFixture().run("", "completion", "bash").stdout();
         for (String name : CtlMain.commandLine().getSubcommands().keySet()) {
             assertThat(script).contains("_picocli_regentctl_" + name.replace("-", ""));
         }

@@ -63,7 +63,7 @@ public final class DcsKeys {
     }
 
     private static List<Key.Builder> etcd(String section) {
-        List<Key.Builder> drafts = new ArrayList<>(List.of(
+        List<Key.Builder> builders = new ArrayList<>(List.of(
                 text("host", "host, or host:port, of one etcd server"),
                 key(Kind.TEXTS, "hosts", "etcd servers, each as host or host:port"),
                 integer("port", 1, 65_535, "port for hosts that are given without one"),
@@ -78,14 +78,14 @@ public final class DcsKeys {
                 text("cacert", "CA certificates for verifying the servers"),
                 text("cert", "client certificate"),
                 text("key", "private key of the client certificate")));
-        drafts.forEach(draft -> draft.below(section).env());
-        drafts.add(text("discovery_srv", "legacy name of srv").below(section));
-        drafts.add(text("srv_domain", "legacy name of srv").below(section));
-        return drafts;
+        builders.forEach(builder -> builder.below(section).env());
+        builders.add(text("discovery_srv", "legacy name of srv").below(section));
+        builders.add(text("srv_domain", "legacy name of srv").below(section));
+        return builders;
     }
 
     private static List<Key.Builder> kubernetes() {
-        List<Key.Builder> drafts = new ArrayList<>(List.of(
+        List<Key.Builder> builders = new ArrayList<>(List.of(
                 text("namespace", "Kubernetes namespace of the pods and of the cluster's objects"),
                 key(Kind.MAP, "labels", "labels that identify the cluster's pods and objects"),
                 text("scope_label", "name of the label that holds the scope"),
@@ -113,16 +113,16 @@ public final class DcsKeys {
                 text("cacert", "CA certificates for verifying the API server when running in a pod"),
                 flag("bypass_api_service", "connect to the API servers directly instead of through their Service"),
                 text("context", "kubeconfig context to use outside a pod; defaults to the current context")));
-        drafts.forEach(draft -> draft.below("kubernetes").env());
-        drafts.add(key(
+        builders.forEach(builder -> builder.below("kubernetes").env());
+        builders.add(key(
                         Kind.TEXTS,
                         "kubernetes.retriable_http_codes",
                         "HTTP status codes to retry, in addition to 401, 403, 429 and 5xx")
                 .env("KUBERNETES_RETRIABLE_HTTP_CODES", "RETRIABLE_HTTP_CODES"));
-        drafts.add(text(
+        builders.add(text(
                 "kubernetes.kubeconfig",
                 "kubeconfig file to use instead of the pod's service account, KUBECONFIG or ~/.kube/config"));
-        return drafts;
+        return builders;
     }
 
     private static List<Key.Builder> zookeeper() {
@@ -160,19 +160,19 @@ public final class DcsKeys {
 
     /** Returns the keys of the DCS types that only Patroni supports, so that they are not reported as typos. */
     private static List<Key.Builder> others() {
-        List<Key.Builder> drafts = new ArrayList<>();
-        drafts.add(key(Kind.TEXTS, "exhibitor.hosts", "Exhibitor's hosts").env());
-        drafts.add(integer("exhibitor.port", 1, 65_535, "Exhibitor's port").env());
-        drafts.add(integer("exhibitor.poll_interval", 1, Integer.MAX_VALUE, "seconds between polls of Exhibitor")
+        List<Key.Builder> builders = new ArrayList<>();
+        builders.add(key(Kind.TEXTS, "exhibitor.hosts", "Exhibitor's hosts").env());
+        builders.add(integer("exhibitor.port", 1, 65_535, "Exhibitor's port").env());
+        builders.add(integer("exhibitor.poll_interval", 1, Integer.MAX_VALUE, "seconds between polls of Exhibitor")
                 .withDefault(300));
 
         for (String name : List.of("self_addr", "bind_addr", "data_dir")) {
-            drafts.add(text("raft." + name, "Patroni's Raft setting; not supported")
+            builders.add(text("raft." + name, "Patroni's Raft setting; not supported")
                     .env());
         }
-        drafts.add(key(Kind.TEXTS, "raft.partner_addrs", "Patroni's Raft setting; not supported")
+        builders.add(key(Kind.TEXTS, "raft.partner_addrs", "Patroni's Raft setting; not supported")
                 .env());
-        drafts.add(text("raft.password", "Patroni's Raft setting; not supported")
+        builders.add(text("raft.password", "Patroni's Raft setting; not supported")
                 .secret()
                 .env());
         for (String name : List.of(
@@ -182,9 +182,9 @@ public final class DcsKeys {
                 "append_entries_period",
                 "connection_retry_time",
                 "leader_fallback_timeout")) {
-            drafts.add(key(Kind.REAL, "raft." + name, "Patroni's Raft setting; not supported")
+            builders.add(key(Kind.REAL, "raft." + name, "Patroni's Raft setting; not supported")
                     .env("RAFT_" + name.toUpperCase(Locale.ROOT)));
         }
-        return drafts;
+        return builders;
     }
 }

@@ -18,7 +18,7 @@ final class DynamicKeys {
 
     static List<Key> ofBootstrap() {
         return drafts().stream()
-                .map(draft -> draft.below("bootstrap.dcs"))
+                .map(builder -> builder.below("bootstrap.dcs"))
                 .map(Key.Builder::atBootstrap)
                 .map(Key.Builder::build)
                 .toList();

@@ -77,10 +77,10 @@ public record Key(
     }
 
     static Builder integer(String path, long min, long max, String description) {
-        Builder draft = new Builder(path, Kind.WHOLE, description);
-        draft.min = min;
-        draft.max = max;
-        return draft;
+        Builder builder = new Builder(path, Kind.WHOLE, description);
+        builder.min = min;
+        builder.max = max;
+        return builder;
     }
 
     static Builder flag(String path, String description) {
@@ -103,8 +103,8 @@ public record Key(
         return new Builder(path, kind, description);
     }
 
-    static List<Builder> reloading(Builder... drafts) {
-        return Stream.of(drafts).map(Builder::reloads).toList();
+    static List<Builder> reloading(Builder... builders) {
+        return Stream.of(builders).map(Builder::reloads).toList();
     }
 
     /** A builder for a {@link Key}. By default, a key is optional, supported, and requires a restart. */

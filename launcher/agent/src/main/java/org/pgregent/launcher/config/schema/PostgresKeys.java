@@ -26,9 +26,9 @@ public final class PostgresKeys {
 
     private PostgresKeys() {}
 
-    /** Returns the second path segment (x in {@code postgresql.x.y}) of each supported key that is wanted. */
-    public static List<String> names(List<Key.Builder> drafts, Predicate<Key> wanted) {
-        return drafts.stream()
+    /** Returns the name below {@code postgresql} (x in {@code postgresql.x.y}) of each supported, matching key. */
+    public static List<String> names(List<Key.Builder> builders, Predicate<Key> wanted) {
+        return builders.stream()
                 .map(Key.Builder::build)
                 .filter(key -> key.use() == Key.Use.USED && wanted.test(key))
                 .map(key -> key.path().split("\\.")[1])
@@ -66,7 +66,7 @@ public final class PostgresKeys {
 
     /** Returns the keys that control how the agent runs and connects to PostgreSQL. The dynamic configuration may supply their defaults. */
     public static List<Key.Builder> withClusterWideDefaults() {
-        List<Key.Builder> drafts = new ArrayList<>(List.of(
+        List<Key.Builder> builders = new ArrayList<>(List.of(
                 text("postgresql.config_base_name", "base name of postgresql.conf")
                         .withDefault("postgresql"),
                 text("postgresql.bin_dir", "directory of the PostgreSQL executables")
@@ -85,19 +85,19 @@ public final class PostgresKeys {
                 text("postgresql.krbsrvname", "Kerberos service name of PostgreSQL, for GSSAPI authentication")
                         .defaultDescription("postgres")
                         .reloads()));
-        drafts.addAll(programs());
-        return drafts;
+        builders.addAll(programs());
+        return builders;
     }
 
     private static List<Key.Builder> users() {
-        List<Key.Builder> drafts = new ArrayList<>();
+        List<Key.Builder> builders = new ArrayList<>();
         for (String user : List.of("superuser", "replication", "rewind")) {
             String at = "postgresql.authentication." + user;
             String prefix = user.toUpperCase(Locale.ROOT) + "_";
             Key.Builder name =
                     text(at + ".username", "name of the " + user + " role").env(prefix + "USERNAME");
-            drafts.add((user.equals("rewind") ? name.defaultDescription("superuser") : name.required()).reloads());
-            drafts.add(text(at + ".password", "password of the " + user + " role")
+            builders.add((user.equals("rewind") ? name.defaultDescription("superuser") : name.required()).reloads());
+            builders.add(text(at + ".password", "password of the " + user + " role")
                     .secret()
                     .reloads()
                     .env(prefix + "PASSWORD"));
@@ -113,58 +113,58 @@ public final class PostgresKeys {
                             "channel_binding",
                             "sslnegotiation")
                     .forEach(option -> {
-                        Key.Builder draft = text(at + "." + option, "libpq connection parameter " + option)
+                        Key.Builder builder = text(at + "." + option, "libpq connection parameter " + option)
                                 .reloads()
                                 .env(prefix + option.toUpperCase(Locale.ROOT));
-                        drafts.add(option.equals("sslpassword") ? draft.secret() : draft);
+                        builders.add(option.equals("sslpassword") ? builder.secret() : builder);
                     });
-            drafts.add(text(
+            builders.add(text(
                             at + ".require_auth",
                             "libpq connection parameter; '!password' forbids clear-text passwords, '' allows them (specific to pgregent)")
                     .defaultDescription("derived from pg_hba.conf")
                     .reloads());
         }
-        return drafts;
+        return builders;
     }
 
     private static List<Key.Builder> programs() {
-        List<Key.Builder> drafts = new ArrayList<>();
+        List<Key.Builder> builders = new ArrayList<>();
         for (String program :
                 List.of("pg_ctl", "initdb", "pg_controldata", "pg_basebackup", "postgres", "pg_isready", "pg_rewind")) {
-            Key.Builder draft = text(
+            Key.Builder builder = text(
                             "postgresql.bin_name." + program, "alternative name of the " + program + " executable")
                     .env("POSTGRESQL_BIN_" + program.toUpperCase(Locale.ROOT));
-            drafts.add(
+            builders.add(
                     program.equals("pg_isready")
-                            ? draft.noEffect("the agent probes the server directly and never runs pg_isready")
-                            : draft);
+                            ? builder.noEffect("the agent probes the server directly and never runs pg_isready")
+                            : builder);
         }
-        return drafts;
+        return builders;
     }
 
     /** Returns the keys that both the local and the dynamic configuration may set. */
     public static List<Key.Builder> shared() {
-        List<Key.Builder> drafts = new ArrayList<>();
-        drafts.add(key(
+        List<Key.Builder> builders = new ArrayList<>();
+        builders.add(key(
                         Kind.MAP,
                         "postgresql.parameters",
                         "PostgreSQL parameters; those that the agent controls are taken only from the dynamic configuration")
                 .reloads());
-        drafts.add(key(Kind.LIST, "postgresql.pg_hba", "complete contents of pg_hba.conf")
+        builders.add(key(Kind.LIST, "postgresql.pg_hba", "complete contents of pg_hba.conf")
                 .reloads());
-        drafts.add(key(Kind.LIST, "postgresql.pg_ident", "complete contents of pg_ident.conf")
+        builders.add(key(Kind.LIST, "postgresql.pg_ident", "complete contents of pg_ident.conf")
                 .reloads());
         for (String role : ROLES) {
-            UnaryOperator<Key.Builder> use = draft -> role.equals("standby_leader")
-                    ? draft.noEffect("standby clusters are not supported yet, so no node has this role")
-                    : draft.reloads();
-            drafts.add(use.apply(key(
+            UnaryOperator<Key.Builder> use = builder -> role.equals("standby_leader")
+                    ? builder.noEffect("standby clusters are not supported yet, so no node has this role")
+                    : builder.reloads();
+            builders.add(use.apply(key(
                     Kind.MAP, "postgresql.parameters_" + role, "overrides entries of parameters in the role " + role)));
-            drafts.add(use.apply(key(Kind.LIST, "postgresql.pg_hba_" + role, "replaces pg_hba in the role " + role)));
-            drafts.add(
+            builders.add(use.apply(key(Kind.LIST, "postgresql.pg_hba_" + role, "replaces pg_hba in the role " + role)));
+            builders.add(
                     use.apply(key(Kind.LIST, "postgresql.pg_ident_" + role, "replaces pg_ident in the role " + role)));
         }
-        drafts.addAll(
+        builders.addAll(
                 reloading(
                         key(
                                 Kind.MAP,
@@ -199,7 +199,7 @@ public final class PostgresKeys {
                         text(
                                 "postgresql.before_stop",
                                 "command run before PostgreSQL is stopped, if enough time remains before the leader lease expires")));
-        return drafts;
+        return builders;
     }
 
     private static List<Key.Builder> legacy() {

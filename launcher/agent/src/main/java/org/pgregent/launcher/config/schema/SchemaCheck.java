@@ -92,21 +92,20 @@ public final class SchemaCheck {
     }
 
     private void reportUnknown(String path, Object value) {
-        boolean ofTags = path.startsWith("tags.");
+        boolean isTag = path.startsWith("tags.");
         // Do not report custom bootstrap or replica creation methods: users choose the names of those sections.
         boolean method = value instanceof Map<?, ?> map
                 && (map.containsKey("command") || isNamedAsMethod(path.substring(path.lastIndexOf('.') + 1)))
                 && (path.startsWith("bootstrap.") || path.startsWith("postgresql."));
-        String withoutPlace =
-                path.startsWith(BOOTSTRAP_DCS_PREFIX) ? path.substring(BOOTSTRAP_DCS_PREFIX.length()) : path;
-        if (isDynamic(path) && Schema.local().knows(withoutPlace)) {
+        String localPath = path.startsWith(BOOTSTRAP_DCS_PREFIX) ? path.substring(BOOTSTRAP_DCS_PREFIX.length()) : path;
+        if (isDynamic(path) && Schema.local().knows(localPath)) {
             problems.add(Problem.of(
                     HINT,
                     path,
                     value,
                     "is a local setting and is ignored in the dynamic configuration",
-                    "set " + withoutPlace + " in the configuration file of each node"));
-        } else if (!ofTags && !method) {
+                    "set " + localPath + " in the configuration file of each node"));
+        } else if (!isTag && !method) {
             String nearest = schema.nearest(path)
                     .map(known -> "did you mean " + known + "?")
                     .orElse("see the configuration reference");
@@ -170,13 +169,13 @@ public final class SchemaCheck {
     }
 
     private static String range(Key key) {
-        boolean least = key.min() != Long.MIN_VALUE && key.min() != Integer.MIN_VALUE;
-        boolean most = key.max() < NumberKey.MAX_SECONDS;
+        boolean hasMin = key.min() != Long.MIN_VALUE && key.min() != Integer.MIN_VALUE;
+        boolean hasMax = key.max() < NumberKey.MAX_SECONDS;
         return key.kind() != Kind.WHOLE
                 ? ""
-                : least && most
+                : hasMin && hasMax
                         ? " from " + key.min() + " to " + key.max()
-                        : least ? " of at least " + key.min() : most ? " of at most " + key.max() : "";
+                        : hasMin ? " of at least " + key.min() : hasMax ? " of at most " + key.max() : "";
     }
 
     /** Records an invalid value. In the dynamic configuration it is only a warning, because the default is used instead. */
@@ -191,7 +190,7 @@ public final class SchemaCheck {
 
     private void checkSupported(Key key, String path, Object value) {
         String text = String.valueOf(value).toLowerCase(Locale.ROOT);
-        boolean nothing = text.isBlank()
+        boolean unset = text.isBlank()
                 || value instanceof Map<?, ?> map && map.isEmpty()
                 || value instanceof List<?> list && list.isEmpty()
                 || text.equalsIgnoreCase(key.defaultValue())
@@ -200,14 +199,12 @@ public final class SchemaCheck {
             case USED -> {}
 
             case NONE -> {
-                if (!nothing) {
+                if (!unset) {
                     problems.add(Problem.of(HINT, path, value, "has no effect", key.note()));
                 }
             }
             case REFUSED -> {
-                if (key.refusedValues().isEmpty()
-                        ? !nothing
-                        : key.refusedValues().contains(text)) {
+                if (key.refusedValues().isEmpty() ? !unset : key.refusedValues().contains(text)) {
                     reportInvalid(path, value, "is not supported yet", key.note());
                 }
             }

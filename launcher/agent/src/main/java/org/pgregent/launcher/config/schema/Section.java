@@ -142,7 +142,7 @@ public final class Section {
         return texts;
     }
 
-    /** Returns the raw value. Throws if the schema lacks the key, unless it is in a subsection of bootstrap. */
+    /** Returns the raw value. Throws for a key that the schema lacks, except in free-form and bootstrap subsections. */
     private @Nullable Object rawValue(String key) {
         Schema schema = Schema.local();
         if ((path.isEmpty() || schema.isSection(path)) && !path.startsWith("bootstrap.") && !schema.knows(at(key))) {

@@ -26,7 +26,7 @@ public record ConfigDiff(
         idle = List.copyOf(idle);
     }
 
-    /** Compares the configuration in effect (not the previous file contents) with the one just read. */
+    /** Compares the configuration in effect with the configuration that was just read. */
     public static ConfigDiff between(Document running, Document read) {
         List<String> now = new ArrayList<>();
         List<String> restart = new ArrayList<>();

@@ -14,7 +14,7 @@ import java.util.concurrent.Flow;
 final class BoundedBodySubscriber implements BodySubscriber<String> {
 
     private final int maxBytes;
-    private final ByteArrayOutputStream taken = new ByteArrayOutputStream();
+    private final ByteArrayOutputStream received = new ByteArrayOutputStream();
     private final CompletableFuture<String> text = new CompletableFuture<>();
     private Flow.Subscription subscription;
 
@@ -36,14 +36,14 @@ final class BoundedBodySubscriber implements BodySubscriber<String> {
     @Override
     public void onNext(List<ByteBuffer> parts) {
         for (ByteBuffer part : parts) {
-            if (taken.size() + part.remaining() > maxBytes) {
+            if (received.size() + part.remaining() > maxBytes) {
                 subscription.cancel();
                 text.completeExceptionally(new IOException("the response body is larger than " + maxBytes + " bytes"));
                 return;
             }
             byte[] bytes = new byte[part.remaining()];
             part.get(bytes);
-            taken.write(bytes, 0, bytes.length);
+            received.write(bytes, 0, bytes.length);
         }
     }
 
@@ -54,6 +54,6 @@ final class BoundedBodySubscriber implements BodySubscriber<String> {
 
     @Override
     public void onComplete() {
-        text.complete(taken.toString(StandardCharsets.UTF_8));
+        text.complete(received.toString(StandardCharsets.UTF_8));
     }
 }

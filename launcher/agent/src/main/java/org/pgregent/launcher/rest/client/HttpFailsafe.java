@@ -22,7 +22,7 @@ import org.pgregent.pg.process.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Sends {@code POST /failsafe} to the members, and saves in a file the failsafe requests this node accepted. */
+/** Sends {@code POST /failsafe} to the members. Also persists the failsafe requests that this node has accepted. */
 public final class HttpFailsafe implements Failsafe {
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpFailsafe.class);
@@ -43,16 +43,16 @@ public final class HttpFailsafe implements Failsafe {
     }
 
     private static Map<NodeName, Duration> read(Path file) throws IOException {
-        Map<NodeName, Duration> noted = new TreeMap<>();
+        Map<NodeName, Duration> accepted = new TreeMap<>();
         try {
             Json.object(Files.readString(file))
                     .orElseThrow(() -> new IllegalArgumentException("not a JSON object"))
-                    .forEach((name, millis) ->
-                            noted.put(new NodeName(name), Duration.ofMillis(Long.parseLong(String.valueOf(millis)))));
+                    .forEach((name, millis) -> accepted.put(
+                            new NodeName(name), Duration.ofMillis(Long.parseLong(String.valueOf(millis)))));
         } catch (IllegalArgumentException e) {
             throw new IOException(file + " is damaged: wait ttl seconds, delete the file and start the agent again", e);
         }
-        return noted;
+        return accepted;
     }
 
     public void reconfigure(Optional<String> newCredentials) {
@@ -82,21 +82,21 @@ public final class HttpFailsafe implements Failsafe {
         CompletableFuture<?>[] answers = members.apiUrls().entrySet().stream()
                 .filter(m -> hasItsOwnAddress(m.getKey(), m.getValue(), members))
                 .map(m -> sendTo(m.getKey(), m.getValue(), body, timeout)
-                        .thenAccept(binds -> binds.ifPresent(time -> accepted.put(m.getKey(), time))))
+                        .thenAccept(ttl -> ttl.ifPresent(time -> accepted.put(m.getKey(), time))))
                 .toArray(CompletableFuture<?>[]::new);
         CompletableFuture.allOf(answers).thenRun(() -> done.accept(Map.copyOf(accepted)));
     }
 
     /** Returns whether the API URL is unique. With a shared URL, one node's reply could count for two members. */
     private static boolean hasItsOwnAddress(String name, String apiUrl, FailsafeMap members) {
-        boolean own = Collections.frequency(members.apiUrls().values(), apiUrl) == 1;
-        if (!own) {
+        boolean unique = Collections.frequency(members.apiUrls().values(), apiUrl) == 1;
+        if (!unique) {
             LOG.warn(
                     "Failsafe mode: {} counts as unreachable, because another member has the same API URL {}; correct restapi.connect_address",
                     name,
                     apiUrl);
         }
-        return own;
+        return unique;
     }
 
     private boolean isFrom(String name, HttpResponse<String> response) {
@@ -123,7 +123,7 @@ public final class HttpFailsafe implements Failsafe {
                 });
     }
 
-    /** Returns how long the member will not run for leader (default: Patroni's minimum ttl); empty if refused. */
+    /** Returns how long the member promises not to become leader, or empty if it rejected the request. */
     private static Optional<Duration> acceptanceTtl(HttpResponse<String> response) {
         if (response.statusCode() != 200 || !response.body().equals(FailsafeApi.ACCEPTED)) {
             return Optional.empty();

@@ -48,21 +48,21 @@ public final class HttpPeers implements Peers {
 
     /**
      * Creates the HTTP client. As in Patroni, it does not verify the members' certificates, so an impostor could
-     * receive a password. Therefore only {@link #post}, which needs authentication, sends the password.
+     * receive a password. The password is therefore sent only with POST requests, which require it.
      */
-    private static TlsClient tlsClient(TlsFiles shown) throws IOException {
+    private static TlsClient tlsClient(TlsFiles tlsFiles) throws IOException {
         HttpClient client = HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
                 .followRedirects(HttpClient.Redirect.NEVER)
-                .sslContext(ReloadingTls.of(shown).context())
+                .sslContext(ReloadingTls.of(tlsFiles).context())
                 .build();
-        return new TlsClient(shown, client);
+        return new TlsClient(tlsFiles, client);
     }
 
-    public void reconfigure(TlsFiles shown) {
-        if (!shown.equals(tlsClient.tlsFiles())) {
+    public void reconfigure(TlsFiles tlsFiles) {
+        if (!tlsFiles.equals(tlsClient.tlsFiles())) {
             try {
-                tlsClient = tlsClient(shown);
+                tlsClient = tlsClient(tlsFiles);
             } catch (IOException e) {
                 LOG.error("Keeping the previous TLS settings for requests to other members: {}", e.getMessage());
             }
@@ -84,8 +84,8 @@ public final class HttpPeers implements Peers {
             LOG.debug("No response from {}: {}", apiUrl, reason(e));
             // A failed TLS handshake proves that a server is listening.
             return isTlsFailure(e);
-        } catch (IllegalArgumentException | TimeoutException nobodyThere) {
-            LOG.debug("No response from {}: {}", apiUrl, nobodyThere.toString());
+        } catch (IllegalArgumentException | TimeoutException failure) {
+            LOG.debug("No response from {}: {}", apiUrl, failure.toString());
             return false;
         }
     }
@@ -94,7 +94,7 @@ public final class HttpPeers implements Peers {
     public Optional<String> nameAt(String apiUrl) {
         return request(apiUrl, PROBE_TIMEOUT)
                 .thenCompose(request -> send(tlsClient.client(), request, PROBE_TIMEOUT))
-                .thenApply(got -> Json.object(got.body()).flatMap(HttpPeers::nameIn))
+                .thenApply(response -> Json.object(response.body()).flatMap(HttpPeers::nameIn))
                 .orTimeout(PROBE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionally(noAnswer -> Optional.empty())
                 .join();
@@ -106,27 +106,27 @@ public final class HttpPeers implements Peers {
 
     /** Builds a GET request. The future is already complete unless the host name needs a DNS lookup. */
     private static CompletableFuture<HttpRequest> request(String address, Duration timeout) {
-        CompletableFuture<HttpRequest> made = new CompletableFuture<>();
+        CompletableFuture<HttpRequest> future = new CompletableFuture<>();
         try {
             URI url = URI.create(address);
             if (RestRequests.needLookup(url)) {
-                Thread lookup = new Thread(() -> make(made, url, timeout), "rest-lookup");
+                Thread lookup = new Thread(() -> make(future, url, timeout), "rest-lookup");
                 lookup.setDaemon(true);
                 lookup.start();
             } else {
-                make(made, url, timeout);
+                make(future, url, timeout);
             }
         } catch (IllegalArgumentException notAnAddress) {
-            made.completeExceptionally(notAnAddress);
+            future.completeExceptionally(notAnAddress);
         }
-        return made;
+        return future;
     }
 
-    private static void make(CompletableFuture<HttpRequest> made, URI url, Duration timeout) {
+    private static void make(CompletableFuture<HttpRequest> future, URI url, Duration timeout) {
         try {
-            made.complete(RestRequests.to(url).timeout(timeout).build());
+            future.complete(RestRequests.to(url).timeout(timeout).build());
         } catch (IOException | IllegalArgumentException e) {
-            made.completeExceptionally(e);
+            future.completeExceptionally(e);
         }
     }
 
@@ -143,7 +143,7 @@ public final class HttpPeers implements Peers {
         TlsClient now = tlsClient;
         return request(peer.apiUrl(), timeout)
                 .thenCompose(request -> send(now.client(), request, timeout))
-                .thenApply(got -> logAndParse(peer, got))
+                .thenApply(response -> logAndParse(peer, response))
                 .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionally(failure -> {
                     LOG.info("Request failed to {}: GET {} ({})", peer.name(), peer.apiUrl(), reason(failure));
@@ -160,8 +160,8 @@ public final class HttpPeers implements Peers {
                             .header("Content-Type", "application/json")
                             .POST(HttpRequest.BodyPublishers.ofString(json));
                     credentials
-                            .map(login -> Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)))
-                            .ifPresent(login -> post.header("Authorization", "Basic " + login));
+                            .map(value -> Base64.getEncoder().encodeToString(value.getBytes(StandardCharsets.UTF_8)))
+                            .ifPresent(value -> post.header("Authorization", "Basic " + value));
                     return send(tlsClient.client(), post.build(), timeout);
                 })
                 .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS);
@@ -204,7 +204,7 @@ public final class HttpPeers implements Peers {
         }
         Map<String, Object> fields = document.get();
         Optional<Lsn> location = lsn(positions.get("location")).filter(lsn -> !lsn.isZero());
-        boolean saysPrimary = "primary".equals(fields.get("role")) || "master".equals(fields.get("role"));
+        boolean reportsPrimary = "primary".equals(fields.get("role")) || "master".equals(fields.get("role"));
         Optional<Lsn> standby = lsn(positions.get("received_location"))
                 .map(received -> Lsn.max(
                         received, lsn(positions.get("replayed_location")).orElse(Lsn.ZERO)))
@@ -213,7 +213,7 @@ public final class HttpPeers implements Peers {
         return new PeerAnswer(
                 peer.name(),
                 true,
-                location.isPresent() || saysPrimary,
+                location.isPresent() || reportsPrimary,
                 location.or(() -> standby),
                 Timeline.of(fields.get("timeline")),
                 fields.get("tags") instanceof Map<?, ?> tags ? tags(tags) : Tags.NONE,

@@ -10,8 +10,8 @@ public final class DecisionCounts {
 
     private final Map<String, Long> counts = new ConcurrentHashMap<>();
 
-    public void onCycle(Cycle pass) {
-        counts.merge(pass.decision().action().getClass().getSimpleName(), 1L, Long::sum);
+    public void onCycle(Cycle cycle) {
+        counts.merge(cycle.decision().action().getClass().getSimpleName(), 1L, Long::sum);
     }
 
     public Map<String, Long> counts() {

@@ -24,7 +24,7 @@ public final class LeaderChangeTimings {
         FAILOVER,
         SWITCHOVER;
 
-        public String word() {
+        public String label() {
             return name().toLowerCase(Locale.ROOT);
         }
     }
@@ -52,18 +52,18 @@ public final class LeaderChangeTimings {
         private String phase;
         private long sinceNanos;
 
-        ChangeInProgress(String from, Cycle pass, String phase) {
+        ChangeInProgress(String from, Cycle cycle, String phase) {
             this.from = from;
-            this.began = pass.wall();
+            this.began = cycle.wall();
             this.phase = phase;
-            this.sinceNanos = pass.atNanos();
+            this.sinceNanos = cycle.atNanos();
         }
 
-        void enter(String next, Cycle pass) {
+        void enter(String next, Cycle cycle) {
             if (!next.equals(phase)) {
-                phases.merge(phase, Duration.ofNanos(pass.atNanos() - sinceNanos), Duration::plus);
+                phases.merge(phase, Duration.ofNanos(cycle.atNanos() - sinceNanos), Duration::plus);
                 phase = next;
-                sinceNanos = pass.atNanos();
+                sinceNanos = cycle.atNanos();
             }
         }
     }
@@ -81,21 +81,21 @@ public final class LeaderChangeTimings {
         return last;
     }
 
-    public void onCycle(Cycle pass) {
-        ClusterView cluster = pass.cluster();
+    public void onCycle(Cycle cycle) {
+        ClusterView cluster = cycle.cluster();
         if (!cluster.reachable()) {
             return;
         }
         Optional<String> now = cluster.leader().map(l -> l.name().value());
         Optional<HandoverMemory.Progress> handover =
-                pass.decision().memory().handover().progress();
+                cycle.decision().memory().handover().progress();
         if (now.isPresent() && now.equals(leader) && inProgress.isEmpty() && handover.isEmpty()) {
             return;
         }
         if (now.isPresent() && handover.isPresent() && now.get().equals(me.value())) {
-            enter(handover.get().phase().name().toLowerCase(Locale.ROOT), pass);
+            enter(handover.get().phase().name().toLowerCase(Locale.ROOT), cycle);
         } else if (now.isEmpty()) {
-            enter("without_leader", pass);
+            enter("without_leader", cycle);
         } else if (now.equals(leader)
                 && inProgress
                         .map(c -> !c.phases.containsKey("without_leader") && !c.phase.equals("without_leader"))
@@ -103,44 +103,44 @@ public final class LeaderChangeTimings {
             // The old leader never released the leader key, so the switchover was abandoned. Discard its timings.
             inProgress = Optional.empty();
         } else {
-            enter("promote", pass);
-            if (takesWrites(pass, now.get())) {
-                finish(pass, now.get());
+            enter("promote", cycle);
+            if (takesWrites(cycle, now.get())) {
+                finish(cycle, now.get());
             }
             leader = now;
         }
     }
 
     /** Starts timing the given phase of a leader change. The election of a cluster's first leader is not timed. */
-    private void enter(String phase, Cycle pass) {
+    private void enter(String phase, Cycle cycle) {
         if (inProgress.isEmpty()) {
-            inProgress = leader.map(from -> new ChangeInProgress(from, pass, phase));
+            inProgress = leader.map(from -> new ChangeInProgress(from, cycle, phase));
         } else {
-            inProgress.get().enter(phase, pass);
+            inProgress.get().enter(phase, cycle);
         }
-        boolean ordered = pass.cluster()
+        boolean switchoverRequested = cycle.cluster()
                 .failover()
                 .map(Versioned::value)
                 .filter(request ->
                         request.isSwitchover() && request.scheduledAt().isEmpty())
                 .isPresent();
-        if (ordered) {
+        if (switchoverRequested) {
             inProgress.ifPresent(c -> c.kind = Kind.SWITCHOVER);
         }
     }
 
-    private boolean takesWrites(Cycle pass, String now) {
+    private boolean takesWrites(Cycle cycle, String now) {
         return now.equals(me.value())
-                ? pass.node().postgres().isPrimary()
-                : pass.cluster()
+                ? cycle.node().postgres().isPrimary()
+                : cycle.cluster()
                         .leaderMember()
                         .map(member -> member.isRunning() && member.reportsPrimary())
                         .orElse(false);
     }
 
-    private void finish(Cycle pass, String to) {
+    private void finish(Cycle cycle, String to) {
         inProgress.ifPresent(done -> {
-            done.enter("", pass);
+            done.enter("", cycle);
             Map<Kind, LeaderChange> next = new EnumMap<>(Kind.class);
             next.putAll(last);
             next.put(done.kind, new LeaderChange(done.kind, done.from, to, done.began, done.phases));

@@ -15,10 +15,10 @@ import org.pgregent.launcher.rest.metrics.Meters.Meter;
 public final class RegentMetrics {
 
     public record Source(
-            Optional<Cycle> pass,
+            Optional<Cycle> cycle,
             long nowNanos,
             Map<String, Long> decisions,
-            Map<Kind, LeaderChange> turnovers,
+            Map<Kind, LeaderChange> leaderChanges,
             Meters meters,
             int listeners) {}
 
@@ -36,15 +36,15 @@ public final class RegentMetrics {
         text.gauge(
                 "pgregent_lease_remaining_seconds",
                 "Time until PostgreSQL would have to be stopped if the lease were not renewed, 0 without a lease.",
-                MetricsText.seconds(source.pass()
-                        .map(pass -> pass.node().lease().writeRight().leftAt(source.nowNanos()))
+                MetricsText.seconds(source.cycle()
+                        .map(cycle -> cycle.node().lease().writeRight().leftAt(source.nowNanos()))
                         .orElse(Duration.ZERO)));
         text.gauge(
                 "pgregent_guard_armed",
                 "Value is 1 if the guard has a deadline at which it kills PostgreSQL, 0 otherwise.",
-                source.pass().map(pass -> pass.node().guard().isArmed()).orElse(false));
+                source.cycle().map(cycle -> cycle.node().guard().isArmed()).orElse(false));
         SyncState sync =
-                source.pass().map(pass -> pass.node().postgres().sync()).orElse(SyncState.NONE);
+                source.cycle().map(cycle -> cycle.node().postgres().sync()).orElse(SyncState.NONE);
         text.gauge(
                 "pgregent_sync_required_standbys",
                 "Standbys that must confirm each commit of this node.",
@@ -55,19 +55,21 @@ public final class RegentMetrics {
                 sync.waitingCommits());
         for (Kind kind : Kind.values()) {
             leaderChange(
-                    text, kind.word(), Optional.ofNullable(source.turnovers().get(kind)));
+                    text,
+                    kind.label(),
+                    Optional.ofNullable(source.leaderChanges().get(kind)));
         }
         text.gauge("pgregent_event_listeners", "Open connections to the event stream.", source.listeners());
     }
 
-    private static void loop(MetricsText text, Meter passes) {
+    private static void loop(MetricsText text, Meter cycles) {
         text.metric("pgregent_cycle_duration_seconds", "summary", "Duration of HA cycles.")
-                .sample("pgregent_cycle_duration_seconds_sum", MetricsText.seconds(passes.total()))
-                .sample("pgregent_cycle_duration_seconds_count", Long.toString(passes.count()));
+                .sample("pgregent_cycle_duration_seconds_sum", MetricsText.seconds(cycles.total()))
+                .sample("pgregent_cycle_duration_seconds_count", Long.toString(cycles.count()));
         text.gauge(
                 "pgregent_last_cycle_duration_seconds",
                 "Duration of the last HA cycle.",
-                MetricsText.seconds(passes.last()));
+                MetricsText.seconds(cycles.last()));
     }
 
     private static void dcsRequests(MetricsText text, Meters meters) {

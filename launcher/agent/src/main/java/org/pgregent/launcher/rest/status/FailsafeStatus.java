@@ -15,13 +15,13 @@ public record FailsafeStatus(boolean enabled, boolean member, boolean leads, boo
 
     public static final FailsafeStatus OFF = new FailsafeStatus(false, false, false, false);
 
-    static FailsafeStatus of(Cycle pass, long nowNanos) {
+    static FailsafeStatus of(Cycle cycle, long nowNanos) {
         return new FailsafeStatus(
-                pass.settings().failsafeMode(),
-                pass.cluster().failsafeMap().names(pass.node().name()),
-                !pass.failsafeRight().isOverAt(nowNanos)
-                        && !pass.decision().memory().fencing().mustStop(),
-                pass.node().failsafe().acceptances().stream().anyMatch(a -> a.untilNanos() - nowNanos > 0));
+                cycle.settings().failsafeMode(),
+                cycle.cluster().failsafeMap().names(cycle.node().name()),
+                !cycle.failsafeRight().isOverAt(nowNanos)
+                        && !cycle.decision().memory().fencing().mustStop(),
+                cycle.node().failsafe().acceptances().stream().anyMatch(a -> a.untilNanos() - nowNanos > 0));
     }
 
     public boolean active() {
@@ -29,16 +29,16 @@ public record FailsafeStatus(boolean enabled, boolean member, boolean leads, boo
     }
 
     /** Builds the "failsafe" section of {@code GET /regent/explain}. */
-    public static Map<String, Object> explained(Cycle pass, long nowNanos) {
+    public static Map<String, Object> explained(Cycle cycle, long nowNanos) {
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put("members", pass.cluster().failsafeMap().apiUrls().keySet());
-        pass.decision().memory().fencing().failsafe().outage().ifPresent(outage -> {
+        json.put("members", cycle.cluster().failsafeMap().apiUrls().keySet());
+        cycle.decision().memory().fencing().failsafe().outage().ifPresent(outage -> {
             json.put("remaining_seconds", outage.right().leftAt(nowNanos).toSeconds());
             json.put("not_accepted_by", outage.missing());
         });
         json.put(
                 "bound_to",
-                pass.node().failsafe().acceptances().stream()
+                cycle.node().failsafe().acceptances().stream()
                         .map(a -> a.primary().value())
                         .toList());
         return json;

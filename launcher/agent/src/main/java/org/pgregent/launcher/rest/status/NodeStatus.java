@@ -50,41 +50,41 @@ public record NodeStatus(
         SyncStatus sync,
         FailsafeStatus failsafe) {
 
-    /** Builds the status from the last HA cycle, {@code pass}, which is empty until the first cycle has run. */
+    /** Builds the status from the last HA cycle, {@code cycle}, which is empty until the first cycle has run. */
     public static NodeStatus of(
             LocalNode local,
-            Optional<Cycle> pass,
+            Optional<Cycle> cycle,
             PostgresView postgres,
             long nowNanos,
             Instant wall,
             long startedNanos) {
-        ClusterView cluster = pass.map(Cycle::cluster).orElse(ClusterView.UNKNOWN);
-        Duration ttl = pass.map(p -> p.settings().ttl()).orElse(Duration.ofSeconds(30));
+        ClusterView cluster = cycle.map(Cycle::cluster).orElse(ClusterView.UNKNOWN);
+        Duration ttl = cycle.map(p -> p.settings().ttl()).orElse(Duration.ofSeconds(30));
         boolean everRead = cluster.readNanos() != 0;
         Duration age = Duration.ofNanos(nowNanos - cluster.readNanos());
         boolean fresh = everRead && age.compareTo(ttl) < 0;
         // Prefer the tags of the last HA cycle, because a reload may have changed them since startup.
-        Tags tags = pass.map(p -> p.node().tags()).orElse(local.tags());
-        FailsafeStatus failsafe = pass.map(p -> FailsafeStatus.of(p, nowNanos)).orElse(FailsafeStatus.OFF);
+        Tags tags = cycle.map(p -> p.node().tags()).orElse(local.tags());
+        FailsafeStatus failsafe = cycle.map(p -> FailsafeStatus.of(p, nowNanos)).orElse(FailsafeStatus.OFF);
         return new NodeStatus(
                 local.scope(),
                 local.name(),
                 tags.all(),
                 MemberFields.published(tags),
                 postgres,
-                state(pass, postgres),
+                state(cycle, postgres),
                 postgres.role().orElseGet(() -> MemberFields.role(postgres)),
                 failsafe.leads()
-                        || pass.map(p -> leads(p, local.name(), fresh, nowNanos))
+                        || cycle.map(p -> leads(p, local.name(), fresh, nowNanos))
                                 .orElse(false),
                 fresh,
-                pass.map(p -> p.settings().paused()).orElse(false),
+                cycle.map(p -> p.settings().paused()).orElse(false),
                 !fresh || cluster.leader().isEmpty(),
                 everRead ? wall.minus(age).getEpochSecond() : 0,
                 cluster.optime().orElse(Lsn.ZERO),
-                pass.map(p -> p.settings().maximumLagOnFailover()).orElse(1_048_576L),
-                isAlive(pass, postgres, nowNanos, startedNanos, ttl),
-                pass.map(p -> p.node().guard().watchdogFailed()
+                cycle.map(p -> p.settings().maximumLagOnFailover()).orElse(1_048_576L),
+                isAlive(cycle, postgres, nowNanos, startedNanos, ttl),
+                cycle.map(p -> p.node().guard().watchdogFailed()
                                 || !p.node().guard().alive()
                                         && p.decision()
                                                 .memory()
@@ -95,16 +95,16 @@ public record NodeStatus(
                                 || p.failsafeBars(local.name())
                                 || isBarred(p))
                         .orElse(false),
-                pass.flatMap(p -> p.decision().memory().restart().planned()),
-                SyncStatus.of(pass, postgres, fresh),
+                cycle.flatMap(p -> p.decision().memory().restart().planned()),
+                SyncStatus.of(cycle, postgres, fresh),
                 failsafe);
     }
 
-    private static String state(Optional<Cycle> pass, PostgresView postgres) {
+    private static String state(Optional<Cycle> cycle, PostgresView postgres) {
         if (postgres.process() == Process.RUNNING && postgres.role().isEmpty()) {
             return "unknown";
         }
-        return pass.map(p -> MemberFields.state(p.node().with(p.node().tags(), postgres)))
+        return cycle.map(p -> MemberFields.state(p.node().with(p.node().tags(), postgres)))
                 .orElse(
                         postgres.process() == Process.RUNNING
                                 ? "running"
@@ -112,36 +112,35 @@ public record NodeStatus(
     }
 
     /** Returns whether this node may not become leader because the cluster uses an unsupported setting. */
-    private static boolean isBarred(Cycle pass) {
-        return !pass.settings().unsupported().isEmpty()
-                && !pass.decision().memory().leader().ledBeforeUnsupportedMode();
+    private static boolean isBarred(Cycle cycle) {
+        return !cycle.settings().unsupported().isEmpty()
+                && !cycle.decision().memory().leader().ledBeforeUnsupportedMode();
     }
 
     /**
-     * Returns whether the leader key names this node and is attached to its lease, the lease has not expired, and
-     * PostgreSQL is not being fenced. In pause mode, a recent read of the key suffices in place of an unexpired lease.
+     * Returns whether the leader key names this node and is attached to its lease, the lease has not expired, and PostgreSQL is not being fenced. In pause mode, the lease may have expired if the key was read recently.
      */
-    private static boolean leads(Cycle pass, NodeName name, boolean fresh, long nowNanos) {
-        boolean ours = pass.cluster()
+    private static boolean leads(Cycle cycle, NodeName name, boolean fresh, long nowNanos) {
+        boolean ours = cycle.cluster()
                 .leader()
                 .filter(leader -> leader.name().equals(name))
                 .filter(leader -> leader.leaseId().isEmpty()
-                        || leader.leaseId().equals(pass.node().lease().id()))
+                        || leader.leaseId().equals(cycle.node().lease().id()))
                 .isPresent();
-        WriteRight right = pass.node().lease().writeRight();
+        WriteRight right = cycle.node().lease().writeRight();
         boolean running = right.exists() && right.untilNanos() - nowNanos > 0;
         return ours
-                && (running || fresh && pass.settings().paused())
-                && !pass.decision().memory().fencing().mustStop();
+                && (running || fresh && cycle.settings().paused())
+                && !cycle.decision().memory().fencing().mustStop();
     }
 
     private static boolean isAlive(
-            Optional<Cycle> pass, PostgresView postgres, long nowNanos, long startedNanos, Duration ttl) {
-        if (pass.map(p -> p.settings().paused()).orElse(false)) {
+            Optional<Cycle> cycle, PostgresView postgres, long nowNanos, long startedNanos, Duration ttl) {
+        if (cycle.map(p -> p.settings().paused()).orElse(false)) {
             return true;
         }
         long planned =
-                pass.map(p -> p.atNanos() + p.decision().revisitIn().toNanos()).orElse(startedNanos);
+                cycle.map(p -> p.atNanos() + p.decision().revisitIn().toNanos()).orElse(startedNanos);
         Duration timeout = postgres.isPrimary() ? ttl : ttl.multipliedBy(2);
         return planned + timeout.toNanos() - nowNanos > 0;
     }

@@ -21,26 +21,28 @@ public record SyncStatus(SyncSettings.Mode voterIn, boolean holdsClients, boolea
     public static final String ABSTAINS = "regent_abstains";
 
     static SyncStatus of(Optional<Cycle> last, PostgresView postgres, boolean dcsFresh) {
-        boolean doubtful = postgres.isReplica() && postgres.sync().abstains();
+        boolean mayLackCommits = postgres.isReplica() && postgres.sync().abstains();
         if (last.isEmpty()) {
-            return new SyncStatus(SyncSettings.Mode.OFF, false, doubtful);
+            return new SyncStatus(SyncSettings.Mode.OFF, false, mayLackCommits);
         }
-        Cycle pass = last.get();
-        SyncSettings settings = pass.settings().sync();
-        Optional<SyncView> key = pass.cluster().bindingSync(pass.settings());
+        Cycle cycle = last.get();
+        SyncSettings settings = cycle.settings().sync();
+        Optional<SyncView> key = cycle.cluster().bindingSync(cycle.settings());
         boolean voter = dcsFresh
                 && postgres.isReplica()
-                && key.filter(sync -> sync.isVoter(pass.node().name())).isPresent();
-        boolean foreign = postgres.isReplica()
+                && key.filter(sync -> sync.isVoter(cycle.node().name())).isPresent();
+        boolean otherSystemId = postgres.isReplica()
                 && key.isPresent()
-                && !postgres.systemId().equals(pass.cluster().systemId());
+                && !postgres.systemId().equals(cycle.cluster().systemId());
         return new SyncStatus(
                 voter ? settings.mode() : SyncSettings.Mode.OFF,
                 postgres.sync().clientsHeld()
                         || settings.strict()
                                 && !postgres.isPrimary()
                                 && (postgres.standbySignal() || postgres.isStopped()),
-                foreign || doubtful && (key.isPresent() || !pass.cluster().reachable()));
+                otherSystemId
+                        || mayLackCommits
+                                && (key.isPresent() || !cycle.cluster().reachable()));
     }
 
     public boolean isSynchronous() {

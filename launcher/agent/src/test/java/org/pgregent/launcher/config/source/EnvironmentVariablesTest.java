@@ -84,17 +84,17 @@ class EnvironmentVariablesTest {
 
     @Test
     void credentialsAloneDoNotCreateADcsSection() {
-        Map<String, String> login = Map.of("PATRONI_ETCD_USERNAME", "u", "PATRONI_ETCD_PASSWORD", "p");
-        assertThat(EnvironmentVariables.applyTo(Document.EMPTY, login).isEmpty())
+        Map<String, String> credentials = Map.of("PATRONI_ETCD_USERNAME", "u", "PATRONI_ETCD_PASSWORD", "p");
+        assertThat(EnvironmentVariables.applyTo(Document.EMPTY, credentials).isEmpty())
                 .isTrue();
 
-        Map<String, String> more = new LinkedHashMap<>(login);
+        Map<String, String> more = new LinkedHashMap<>(credentials);
         more.put("PATRONI_ETCD_HOST", "a:1");
         assertThat(EnvironmentVariables.applyTo(Document.EMPTY, more).at(List.of("etcd", "password")))
                 .contains("p");
 
         Document file = Document.of(Map.of("etcd", Map.of("host", "a:1")), "file");
-        assertThat(EnvironmentVariables.applyTo(file, login).at(List.of("etcd", "password")))
+        assertThat(EnvironmentVariables.applyTo(file, credentials).at(List.of("etcd", "password")))
                 .contains("p");
     }
 
@@ -142,13 +142,13 @@ class EnvironmentVariablesTest {
 
     @Test
     void allPatroniVariablesAreKnown() {
-        List<String> contracts = ALL.lines()
+        List<String> expected = ALL.lines()
                 .map(line -> line.split(" "))
                 .flatMap(words ->
                         Arrays.stream(words).skip(1).map(word -> words[0].equals("-") ? word : words[0] + word))
                 .toList();
         assertThat(Schema.local().keys().stream().flatMap(key -> key.variables().stream()))
-                .containsExactlyInAnyOrderElementsOf(contracts);
+                .containsExactlyInAnyOrderElementsOf(expected);
     }
 
     @Test

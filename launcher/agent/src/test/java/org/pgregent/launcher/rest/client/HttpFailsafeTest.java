@@ -61,9 +61,9 @@ class HttpFailsafeTest {
         try {
             String url = "http://127.0.0.1:" + server.getAddress().getPort() + "/patroni";
             CompletableFuture<Map<String, Duration>> done = new CompletableFuture<>();
-            HttpPeers peers = new HttpPeers(
-                    RestFixture.config("127.0.0.1", 1, RestFixture.rights(Optional.empty(), false), Optional.empty())
-                            .outgoing());
+            HttpPeers peers = new HttpPeers(RestFixture.config(
+                            "127.0.0.1", 1, RestFixture.accessRules(Optional.empty(), false), Optional.empty())
+                    .outgoing());
             new HttpFailsafe(peers, "main", Optional.empty(), directory.resolve("failsafe"))
                     .sendToMembers(
                             FailsafeMap.of(Stream.of(members).collect(Collectors.toMap(name -> name, name -> url))),

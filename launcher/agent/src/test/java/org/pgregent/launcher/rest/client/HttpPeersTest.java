@@ -38,8 +38,7 @@ class HttpPeersTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /**
-     * The request timeout for the test in which one member never finishes its response. That test waits for the timeout
-     * to elapse, so it is only as long as the healthy member needs on a busy machine.
+     * The request timeout for the test in which one member never finishes its response. It is short because the test waits for it to elapse, but long enough for the healthy member on a busy machine.
      */
     private static final Duration HANGING_PEER_TIMEOUT = Duration.ofSeconds(8);
 
@@ -51,7 +50,7 @@ class HttpPeersTest {
     @BeforeEach
     void startServer() throws IOException {
         peers = new HttpPeers(
-                RestFixture.config("127.0.0.1", 1, RestFixture.rights(Optional.empty(), false), Optional.empty())
+                RestFixture.config("127.0.0.1", 1, RestFixture.accessRules(Optional.empty(), false), Optional.empty())
                         .outgoing());
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.setExecutor(threads);
@@ -123,7 +122,7 @@ class HttpPeersTest {
             answers = query(
                     peer("n0", "/n0"), peer("n1", "/n1"), new Peer(new NodeName("c"), "http://127.0.0.1:1/patroni"));
             assertThat(logged.lines())
-                    .as("what tools look for")
+                    .as("log lines that monitoring tools match")
                     .anyMatch(line -> line.startsWith("Got response from n0 http://127.0.0.1:") && line.endsWith("}"))
                     .anyMatch(line -> line.startsWith("Request failed to c: GET http://127.0.0.1:1/patroni ("));
         }
@@ -142,23 +141,23 @@ class HttpPeersTest {
      */
     @Test
     void noPasswordGoesToTheAddressOfADeadMember() throws Exception {
-        List<String> shown = new CopyOnWriteArrayList<>();
+        List<String> received = new CopyOnWriteArrayList<>();
         for (String path : List.of("/patroni", "/liveness")) {
             server.createContext(path, exchange -> {
-                shown.add(exchange.getRequestMethod()
+                received.add(exchange.getRequestMethod()
                         + exchange.getRequestHeaders().get("Authorization"));
                 exchange.sendResponseHeaders(200, -1);
                 exchange.close();
             });
         }
         RestConfig config = RestFixture.config(
-                "127.0.0.1", 1, RestFixture.rights(Optional.of("admin:secret"), false), Optional.empty());
+                "127.0.0.1", 1, RestFixture.accessRules(Optional.of("admin:secret"), false), Optional.empty());
         peers = new HttpPeers(config.outgoing());
 
         query(peer("n0", "/patroni"));
         peers.isListening(peer("n0", "/patroni").apiUrl());
 
-        assertThat(shown).containsExactly("GETnull", "GETnull");
+        assertThat(received).containsExactly("GETnull", "GETnull");
     }
 
     /**
@@ -191,14 +190,14 @@ class HttpPeersTest {
 
         assertThat(answers).extracting(PeerAnswer::reachable).containsOnly(false);
         assertThat(answers)
-                .as("only one says that its PostgreSQL is down")
+                .as("only the first member reports PostgreSQL as down")
                 .extracting(PeerAnswer::down)
                 .containsExactly(true, false, false, false, false, false);
         assertThat(answers).extracting(a -> a.name().value()).containsExactly("a", "b", "n1", "n2", "c", "d");
     }
 
     @Test
-    void aPeerThatHangsInTheMiddleDoesNotHoldUpTheOthers()
+    void aPeerThatHangsMidResponseDoesNotBlockTheOthers()
             throws InterruptedException, ExecutionException, TimeoutException {
         List<PeerAnswer> answers = query(HANGING_PEER_TIMEOUT, peer("n1", "/n1"), peer("h", "/hangs"));
 

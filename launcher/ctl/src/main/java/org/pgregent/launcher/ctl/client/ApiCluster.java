@@ -99,7 +99,7 @@ final class ApiCluster implements Cluster {
                     ? Optional.empty()
                     : Json.object(api.get(member.api().get() + "/patroni").body())
                             .map(document -> Boolean.TRUE.equals(document.get("pause")));
-        } catch (IOException silent) {
+        } catch (IOException unreachable) {
             return Optional.empty();
         }
     }
@@ -126,11 +126,11 @@ final class ApiCluster implements Cluster {
         before.keySet().stream().filter(key -> !after.containsKey(key)).forEach(key -> patch.put(key, null));
         after.forEach((key, value) -> {
             Object old = before.get(key);
-            if (old instanceof Map<?, ?> was && value instanceof Map<?, ?> is) {
-                Map<String, Object> below =
-                        difference(ClusterState.withStringKeys(was), ClusterState.withStringKeys(is));
-                if (!below.isEmpty()) {
-                    patch.put(key, below);
+            if (old instanceof Map<?, ?> oldMap && value instanceof Map<?, ?> newMap) {
+                Map<String, Object> nested =
+                        difference(ClusterState.withStringKeys(oldMap), ClusterState.withStringKeys(newMap));
+                if (!nested.isEmpty()) {
+                    patch.put(key, nested);
                 }
             } else if (!Objects.equals(old, value)) {
                 patch.put(key, value);

@@ -55,7 +55,7 @@ public final class DcsCluster implements Cluster {
         }
     }
 
-    /** Rejects a Citus cluster if no group was chosen: it would look empty, and {@code remove} would delete it all. */
+    /** Rejects a Citus cluster without --group: it would appear empty, and {@code remove} would delete all groups. */
     private void refuseGroups(DcsSnapshot snapshot) throws CtlException {
         List<Integer> groups = snapshot.entries().keySet().stream()
                 .map(key -> GROUP.matcher(key.substring(layout.base().length())))

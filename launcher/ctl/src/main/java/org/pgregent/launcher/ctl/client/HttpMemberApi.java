@@ -58,7 +58,7 @@ public final class HttpMemberApi implements MemberApi {
         if (body.isPresent()) {
             request.header("Content-Type", "application/json");
         }
-        authorization(method, url).ifPresent(login -> request.header("Authorization", login));
+        authorization(method, url).ifPresent(credentials -> request.header("Authorization", credentials));
         try {
             HttpResponse<String> response =
                     client(url.startsWith("https:")).send(request.build(), BodyHandlers.ofString());
@@ -77,7 +77,7 @@ public final class HttpMemberApi implements MemberApi {
         connection.setReadTimeout((int) timeout.toMillis());
         connection.setRequestProperty("Connection", "close");
         authorization("GET", address.toString())
-                .ifPresent(login -> connection.setRequestProperty("Authorization", login));
+                .ifPresent(credentials -> connection.setRequestProperty("Authorization", credentials));
         int status = connection.getResponseCode();
         try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
             return new Answer(status, body == null ? "" : new String(body.readAllBytes(), StandardCharsets.UTF_8));
@@ -85,13 +85,13 @@ public final class HttpMemberApi implements MemberApi {
     }
 
     /**
-     * Returns the Authorization header. GET requests outside /regent/ need none and get none, because a member's
-     * address in the DCS may be stale, and another machine could receive the password.
+     * Returns the Authorization header, or empty for GET requests outside /regent/, which need no credentials. A member's address in the DCS may be stale, so sending the password could reveal it to another machine.
      */
     private Optional<String> authorization(String method, String url) {
         return config.credentials()
-                .filter(login -> !method.equals("GET") || url.contains("/regent/"))
-                .map(login -> "Basic " + Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)));
+                .filter(credentials -> !method.equals("GET") || url.contains("/regent/"))
+                .map(credentials ->
+                        "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8)));
     }
 
     private HttpClient client(boolean tls) throws IOException, CtlException {

@@ -50,9 +50,9 @@ public record Member(Map<String, Object> fields) {
 
     /** Returns whether the tags allow promotion. {@code nofailover} takes precedence over {@code failover_priority}. */
     public boolean mayLead() {
-        Object never = tags().get("nofailover");
-        if (never != null) {
-            return !Conversions.bool(never).orElse(false);
+        Object noFailover = tags().get("nofailover");
+        if (noFailover != null) {
+            return !Conversions.bool(noFailover).orElse(false);
         }
         Object priority = tags().get("failover_priority");
         return priority == null

@@ -17,7 +17,7 @@ public final class AnsiColors {
         return line.startsWith("+") ? GREEN + line + NONE : line.startsWith("-") ? RED + line + NONE : line;
     }
 
-    /** Colors the leader green, a pending restart yellow, and a member neither running nor streaming red. */
+    /** Colors the rows: green for the leader, yellow for a pending restart, red if neither running nor streaming. */
     public static String members(String table) {
         StringBuilder painted = new StringBuilder();
         boolean head = true;

@@ -69,10 +69,10 @@ public final class MemberTable {
         return listing(rows, false, false).pretty(Optional.of(title()), true) + footer();
     }
 
-    private void branches(String above, String indent, Set<String> done, List<Map<String, Object>> rows) {
+    private void branches(String upstream, String indent, Set<String> done, List<Map<String, Object>> rows) {
         cluster.members().stream()
                 .sorted(Comparator.comparing(Member::name))
-                .filter(member -> !member.leads() && source(member).equals(above))
+                .filter(member -> !member.leads() && source(member).equals(upstream))
                 .forEach(member -> {
                     if (done.add(member.name())) {
                         rows.add(row(member, indent + "+ " + member.name(), true));

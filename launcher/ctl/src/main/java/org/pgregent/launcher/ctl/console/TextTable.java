@@ -35,7 +35,8 @@ final class TextTable {
         String border = border(widths);
         boolean lines = rows.stream().flatMap(List::stream).anyMatch(cell -> cell.size() > 1);
         StringBuilder text = new StringBuilder();
-        text.append(title.map(words -> titled(border, words)).orElse(border)).append('\n');
+        text.append(title.map(heading -> titled(border, heading)).orElse(border))
+                .append('\n');
         text.append(line(columns.stream().map(Column::title).toList(), widths)).append('\n');
         text.append(border);
         for (List<List<String>> row : rows) {

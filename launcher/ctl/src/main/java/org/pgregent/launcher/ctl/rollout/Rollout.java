@@ -31,15 +31,15 @@ public final class Rollout {
             } catch (StatefulSet.SwitchoverFailed | CtlException.Aborted e) {
                 throw e;
             } catch (CtlException obstacle) {
-                String why = String.valueOf(obstacle.getMessage());
+                String reason = String.valueOf(obstacle.getMessage());
                 if (System.nanoTime() - lastStep >= timeout.toNanos()) {
-                    throw new CtlException("no progress in " + timeout.toSeconds() + " s: " + why
+                    throw new CtlException("no progress in " + timeout.toSeconds() + " s: " + reason
                             + ". Fix the cause, then run this command again");
                 }
-                if (!why.equals(lastReason)) {
-                    terminal.println("  waiting: " + why);
+                if (!reason.equals(lastReason)) {
+                    terminal.println("  waiting: " + reason);
                 }
-                lastReason = why;
+                lastReason = reason;
             }
             terminal.sleep(pollInterval);
         }
@@ -51,8 +51,9 @@ public final class Rollout {
         List<Pod> starting =
                 pods.stream().filter(pod -> !pod.outdated() && !pod.ready()).toList();
         requireNone(starting, "not ready");
-        Pod asked = pods.stream().filter(Pod::ready).findFirst().orElseThrow(() -> new CtlException("no pod is ready"));
-        Members members = set.members(asked.name());
+        Pod readyPod =
+                pods.stream().filter(Pod::ready).findFirst().orElseThrow(() -> new CtlException("no pod is ready"));
+        Members members = set.members(readyPod.name());
         if (members.paused()) {
             throw new CtlException("the cluster is paused, so a new pod would not start PostgreSQL");
         }

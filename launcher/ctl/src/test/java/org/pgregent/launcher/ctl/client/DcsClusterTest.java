@@ -43,24 +43,24 @@ class DcsClusterTest {
                 "switchover --force",
                 "remove bench"
             })
-    void withoutAGroupNothingIsDone(String words) throws Exception {
-        CtlFixture stage = citus();
-        Map<String, String> before = stage.keys();
-        CtlInProcess.Result ran = stage.run(YES, words.split(" "));
-        assertThat(ran.exit()).isEqualTo(1);
-        assertThat(ran.stderr())
+    void withoutAGroupNothingIsDone(String commandLine) throws Exception {
+        CtlFixture fixture = citus();
+        Map<String, String> before = fixture.keys();
+        CtlInProcess.Result result = fixture.run(YES, commandLine.split(" "));
+        assertThat(result.exit()).isEqualTo(1);
+        assertThat(result.stderr())
                 .startsWith(
                         "Error: bench is a Citus cluster, with the groups 0, 1, 10 below /service/bench. Citus is not"
                                 + " supported yet: name one group, such as --group 0,");
-        assertThat(stage.keys()).isNotEmpty().isEqualTo(before);
+        assertThat(fixture.keys()).isNotEmpty().isEqualTo(before);
     }
 
     @Test
-    void oneGroupIsRemovedAlone() throws Exception {
-        CtlFixture stage = citus();
-        CtlInProcess.Result ran = stage.run(YES, "remove", "bench", "--group", "1");
-        assertThat(ran.exit()).as(ran.toString()).isZero();
-        assertThat(stage.keys())
+    void removeDeletesOnlyTheGivenGroup() throws Exception {
+        CtlFixture fixture = citus();
+        CtlInProcess.Result result = fixture.run(YES, "remove", "bench", "--group", "1");
+        assertThat(result.exit()).as(result.toString()).isZero();
+        assertThat(fixture.keys())
                 .containsKeys("/service/bench/0/leader", "/service/bench/10/leader")
                 .doesNotContainKeys(
                         "/service/bench/1/leader", "/service/bench/1/config", "/service/bench/1/members/w1");

@@ -58,9 +58,9 @@ class EditorTest {
 
     @Test
     void appliesSavedChanges() throws Exception {
-        CtlInProcess.Result ran = edit(editor("sed -i 's/^ttl: 20$/ttl: 45/' \"$2\""), "y\n");
-        assertThat(ran.exit()).as(ran.toString()).isZero();
-        assertThat(ran.stdout()).endsWith(PROMPT + "Configuration changed\n");
+        CtlInProcess.Result result = edit(editor("sed -i 's/^ttl: 20$/ttl: 45/' \"$2\""), "y\n");
+        assertThat(result.exit()).as(result.toString()).isZero();
+        assertThat(result.stdout()).endsWith(PROMPT + "Configuration changed\n");
         assertThat(fixture.keys().get(KEY)).contains("\"ttl\":45").contains("\"max_connections\":50");
         Path edited = Path.of(Files.readString(directory.resolve("edited")).strip());
         assertThat(edited.getFileName().toString()).startsWith("bench-config-").endsWith(".yaml");
@@ -69,24 +69,24 @@ class EditorTest {
 
     @Test
     void discardsUnconfirmedChanges() throws Exception {
-        CtlInProcess.Result ran = edit(editor("sed -i 's/^ttl: 20$/ttl: 45/' \"$2\""), "n\n");
-        assertThat(ran.exit()).isZero();
-        assertThat(ran.stdout()).endsWith(PROMPT);
+        CtlInProcess.Result result = edit(editor("sed -i 's/^ttl: 20$/ttl: 45/' \"$2\""), "n\n");
+        assertThat(result.exit()).isZero();
+        assertThat(result.stdout()).endsWith(PROMPT);
         assertThat(fixture.keys()).containsEntry(KEY, before);
     }
 
     @Test
     void anUnchangedFileNeedsNoConfirmation() throws Exception {
-        CtlInProcess.Result ran = edit(editor("touch \"$2\""), "");
-        assertThat(ran).isEqualTo(new CtlInProcess.Result(0, "Not changed\n", ""));
+        CtlInProcess.Result result = edit(editor("touch \"$2\""), "");
+        assertThat(result).isEqualTo(new CtlInProcess.Result(0, "Not changed\n", ""));
         assertThat(fixture.keys()).containsEntry(KEY, before);
     }
 
     @ParameterizedTest
     @CsvSource({"/nonexistent/editor, 127", "nosuch-editor --wait, 127", "false, 1"})
     void reportsTheExitCodeOfAFailedEditor(String editor, int code) throws Exception {
-        CtlInProcess.Result ran = edit(editor, "y\n");
-        assertThat(ran)
+        CtlInProcess.Result result = edit(editor, "y\n");
+        assertThat(result)
                 .isEqualTo(new CtlInProcess.Result(1, "", "Error: Editor exited with return code " + code + "\n"));
         assertThat(fixture.keys()).containsEntry(KEY, before);
     }
