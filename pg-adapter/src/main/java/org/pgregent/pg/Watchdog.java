@@ -82,7 +82,7 @@ final class Watchdog {
         return config.mode() == Mode.REQUIRED && problem.isPresent();
     }
 
-    /** Records that the watchdog device is about to be opened, and returns its arguments for the guard process. */
+    /** Records that the guard will open the watchdog device, and returns the timeout and path to send to the guard. */
     String beforeArming() {
         if (config.mode() == Mode.OFF || paused || problem.isPresent()) {
             stopIfLeftByAnotherGuard();

@@ -111,7 +111,7 @@ final class Handover {
                 : queryMembers(s, request, candidates, s.memory());
     }
 
-    /** Whether to keep waiting for a candidate. The wait begins at the request, and again after the CHECKPOINT. */
+    /** Whether to keep waiting for a candidate. The switchover request starts the timer; the CHECKPOINT resets it. */
     private static boolean isInGracePeriod(Situation s) {
         Optional<Long> checkpointed = s.node()
                 .task()

@@ -298,7 +298,9 @@ public final class DataDirectory {
         try {
             Files.deleteIfExists(content.hiddenControl());
             if (markers.phase() != Phase.NONE) {
-                LOG.info("Using the data directory {}, which was restored after a failed clone", dataDir);
+                LOG.info(
+                        "A clone into {} failed earlier, but the directory now holds complete data from another source; using it",
+                        dataDir);
                 markers.forgetFilling();
             }
         } catch (IOException e) {
