@@ -38,14 +38,18 @@ final class FailoverRequests {
      * @param lastAcknowledged the last write acknowledged before the key was released
      * @param requested true if an operator requested the handover, false if the agent was shutting down
      */
-    private record ReleaseAtPosition(SimNode from, long at, Optional<Point> lastAcknowledged, boolean requested) {}
+    private record Release(SimNode from, long at, Optional<Point> lastAcknowledged, boolean requested) {}
 
     private final SimCluster cluster;
     private final TreeMap<String, Long> named = new TreeMap<>();
     private final TreeMap<String, Long> leadersToReplace = new TreeMap<>();
     private final TreeMap<String, Long> forced = new TreeMap<>();
     private long changedAt = -1000 * SECOND;
-    private Optional<ReleaseAtPosition> pending = Optional.empty();
+    private Optional<Release> pending = Optional.empty();
+
+    /** The node that last acquired the leader key, if a request named it as the candidate at that time. */
+    private Optional<SimNode> requestedLeader = Optional.empty();
+
     private int handovers;
     private int completed;
 
@@ -81,10 +85,10 @@ final class FailoverRequests {
 
     /**
      * Returns whether {@code node} may be promoted although {@code other} has more WAL. That is allowed if a request
-     * names {@code node} as the candidate or {@code other} as the leader to replace.
+     * names {@code node} as the candidate or {@code other} as the leader to replace. A candidate that has acquired the leader key remains the operator's choice, however long its promotion takes.
      */
     boolean mayPassOver(SimNode node, SimNode other) {
-        return named(node) || lately(leadersToReplace, other);
+        return named(node) || requestedLeader.equals(Optional.of(node)) || lately(leadersToReplace, other);
     }
 
     /**
@@ -246,8 +250,8 @@ final class FailoverRequests {
                             + " at " + end + " in state '" + old.postgres().control
                             + "', before a successor had all its WAL");
         }
-        pending = Optional.of(new ReleaseAtPosition(
-                old, cluster.scheduler().now(), cluster.ledger().lastAcknowledged(), !shuttingDown));
+        pending = Optional.of(
+                new Release(old, cluster.scheduler().now(), cluster.ledger().lastAcknowledged(), !shuttingDown));
     }
 
     /**
@@ -268,9 +272,10 @@ final class FailoverRequests {
      * was available the whole time.
      */
     void taken(SimNode node) {
+        requestedLeader = Optional.of(node).filter(this::named);
         Optional<String> candidate =
                 currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
-        boolean inTime = pending.filter(ReleaseAtPosition::requested)
+        boolean inTime = pending.filter(Release::requested)
                 .map(p -> age(p) < cluster.setup().ttl().toNanos() - SETTLED)
                 .orElse(false);
         boolean quiet =
@@ -305,7 +310,7 @@ final class FailoverRequests {
         }
     }
 
-    private long age(ReleaseAtPosition handover) {
+    private long age(Release handover) {
         return cluster.scheduler().now() - handover.at();
     }
 
@@ -317,7 +322,7 @@ final class FailoverRequests {
         if (pending.isEmpty()) {
             return;
         }
-        ReleaseAtPosition handover = pending.get();
+        Release handover = pending.get();
         pending = Optional.empty();
         if (node != handover.from() && handover.requested()) {
             completed++;
