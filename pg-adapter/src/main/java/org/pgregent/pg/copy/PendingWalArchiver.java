@@ -9,14 +9,12 @@ import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.ChildEnvironment;
+import org.pgregent.pg.process.ArchiveCommand;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
@@ -38,7 +36,6 @@ final class PendingWalArchiver {
     private static final Pattern READY =
             Pattern.compile("([0-9A-F]{8}\\.history|[0-9A-F]{24}(?:\\.partial|\\.[0-9A-F]{8}\\.backup)?)\\.ready");
 
-    private static final Pattern PLACEHOLDER = Pattern.compile("%([pf%])");
     private static final int ROUNDS = 3;
     private static final Duration NO_PROGRESS_TIMEOUT = Duration.ofMinutes(10);
 
@@ -168,7 +165,8 @@ final class PendingWalArchiver {
             for (Iterator<String> files = missing.iterator();
                     files.hasNext() && failures < FAILURES_IN_A_ROW && !progressDeadline.hasPassed(); ) {
                 String file = files.next();
-                Commands.Result result = run(expand(command, file), deadline.atMost(FILE_TIMEOUT));
+                Commands.Result result =
+                        ArchiveCommand.run(command, dataDir, file, "pg_wal/" + file, deadline.atMost(FILE_TIMEOUT));
                 if (result.isSuccess()) {
                     files.remove();
                     markDone(file);
@@ -182,26 +180,6 @@ final class PendingWalArchiver {
             }
         }
         return lastError;
-    }
-
-    private Commands.Result run(String command, Deadline deadline) throws PostgresException, InterruptedException {
-        Map<String, String> environment = new HashMap<>(System.getenv());
-        ChildEnvironment.cleanForServer(environment);
-        return Commands.run(
-                List.of("sh", "-c", "cd \"$1\" && exec sh -c \"$2\"", "sh", dataDir.toString(), command),
-                environment,
-                deadline);
-    }
-
-    static String expand(String command, String file) {
-        return PLACEHOLDER
-                .matcher(command)
-                .replaceAll(found -> Matcher.quoteReplacement(
-                        switch (found.group(1)) {
-                            case "p" -> "pg_wal/" + file;
-                            case "f" -> file;
-                            default -> "%";
-                        }));
     }
 
     private void markDone(String file) throws PostgresException {

@@ -5,11 +5,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.LocalSql;
-import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ArchiveCommand;
 import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -110,20 +109,14 @@ public final class HistoryArchiver implements AutoCloseable {
             throws IOException, PostgresException, InterruptedException {
         String copy = "pg_wal/" + name + ".asked";
         try {
-            // %r is the oldest WAL file to keep. Pass the first segment, so that the command deletes nothing.
-            return !restoreCommand.isBlank()
-                    && run(restoreCommand.replace("%r", "000000010000000000000001"), name, copy);
+            return !restoreCommand.isBlank() && run(restoreCommand, name, copy);
         } finally {
             Files.deleteIfExists(dataDir.resolve(copy));
         }
     }
 
     private boolean run(String command, String name, String path) throws PostgresException, InterruptedException {
-        String expanded = command.replace("%f", name).replace("%p", path);
-        return Commands.run(
-                        List.of("sh", "-c", "cd \"$1\" && exec sh -c \"$2\"", "sh", dataDir.toString(), expanded),
-                        Map.of(),
-                        Deadline.in(FILE_TIMEOUT))
+        return ArchiveCommand.run(command, dataDir, name, path, Deadline.in(FILE_TIMEOUT))
                 .isSuccess();
     }
 }

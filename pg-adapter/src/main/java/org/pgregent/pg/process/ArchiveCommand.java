@@ -1,0 +1,34 @@
+package org.pgregent.pg.process;
+
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.pgregent.core.port.PostgresException;
+
+/** Runs archive_command or restore_command with the placeholders, directory and environment that PostgreSQL uses. */
+public final class ArchiveCommand {
+
+    private static final Pattern PLACEHOLDER = Pattern.compile("%([pfr%])");
+
+    /** The value of %r, the oldest WAL file to keep. With the very first segment, the command deletes nothing. */
+    private static final String FIRST_SEGMENT = "000000010000000000000001";
+
+    private ArchiveCommand() {}
+
+    /** Runs the command with {@code file} as %f and {@code path}, which is relative to the data directory, as %p. */
+    public static Commands.Result run(String command, Path dataDir, String file, String path, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Map<String, String> values = Map.of("f", file, "p", path, "r", FIRST_SEGMENT, "%", "%");
+        String expanded =
+                PLACEHOLDER.matcher(command).replaceAll(found -> Matcher.quoteReplacement(values.get(found.group(1))));
+        Map<String, String> environment = new HashMap<>(System.getenv());
+        ChildEnvironment.cleanForServer(environment);
+        return Commands.run(
+                List.of("sh", "-c", "cd \"$1\" && exec sh -c \"$2\"", "sh", dataDir.toString(), expanded),
+                environment,
+                deadline);
+    }
+}
