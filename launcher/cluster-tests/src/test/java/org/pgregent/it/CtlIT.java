@@ -90,6 +90,18 @@ class CtlIT {
                 .isEqualTo(new Result(0, "a\ta\tf\tn\tt\tl\to\n1\t2\t2.0\tNone\tTrue\t[1, 2]\t1259\n", ""));
         assertThat(viaDcs("", "query", "--format", "json", "-c", typed).stdout())
                 .isEqualTo("[{\"a\": 2, \"f\": 2.0, \"n\": null, \"t\": true, \"l\": [1, 2], \"o\": 1259}]\n");
+        harness.execute(leader, "CREATE USER reader PASSWORD 'from the environment'");
+        List<String> options = List.of("-c", leader.configFile().toString());
+        assertThat(CtlProgram.run(
+                        Map.of("PGPASSWORD", "from the environment"),
+                        options,
+                        "",
+                        "query",
+                        "-U",
+                        "reader",
+                        "-c",
+                        "select user as u"))
+                .isEqualTo(new Result(0, "u\nreader\n", ""));
         Result refused = viaDcs("", "query", "-c", "select nonsense");
         assertThat(refused.stdout()).as(refused.toString()).contains("\tERROR, SQLSTATE: 42703");
         assertThat(viaRestApi("", "explain").stdout()).contains(", because ");

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -30,6 +31,12 @@ final class CtlProgram {
      */
     static Result run(List<String> connectionOptions, String input, String... arguments)
             throws IOException, InterruptedException {
+        return run(Map.of(), connectionOptions, input, arguments);
+    }
+
+    static Result run(
+            Map<String, String> environment, List<String> connectionOptions, String input, String... arguments)
+            throws IOException, InterruptedException {
         List<String> command =
                 new ArrayList<>(List.of(BuildArtifacts.command("regentctl").toString()));
         command.addAll(connectionOptions);
@@ -37,8 +44,9 @@ final class CtlProgram {
         Path out = Files.createTempFile("ctl-", ".out");
         Path err = Files.createTempFile("ctl-", ".err");
         try {
-            Process process = new ProcessBuilder(command)
-                    .redirectOutput(out.toFile())
+            ProcessBuilder builder = new ProcessBuilder(command);
+            builder.environment().putAll(environment);
+            Process process = builder.redirectOutput(out.toFile())
                     .redirectError(err.toFile())
                     .start();
             try (var typed = process.getOutputStream()) {

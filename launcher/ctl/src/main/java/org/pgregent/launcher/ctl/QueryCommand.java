@@ -144,7 +144,10 @@ final class QueryCommand extends CtlCommand {
         String user = username.or(() -> configured).orElse(System.getProperty("user.name", "postgres"));
         Optional<String> password = askPassword
                 ? Optional.of(terminal().password("Password"))
-                : configured.filter(user::equals).flatMap(same -> config.text(superuser + "password"));
+                : configured
+                        .filter(user::equals)
+                        .flatMap(same -> config.text(superuser + "password"))
+                        .or(() -> Optional.ofNullable(environment().get("PGPASSWORD")));
         return new Credentials(user, password);
     }
 }

@@ -68,7 +68,6 @@ final class RestartCommand extends CtlCommand {
         Cluster cluster = cluster(Optional.of(selection.cluster));
         ClusterState state = MemberSelection.showCluster(terminal(), cluster, selection.cluster);
         List<Member> chosen = selection.select(state);
-        chosen = any ? chosen.subList(0, 1) : chosen;
         Optional<ScheduledTime> at = time();
         if (pending && at.isEmpty()) {
             chosen = chosen.stream()
@@ -79,6 +78,7 @@ final class RestartCommand extends CtlCommand {
                 return 0;
             }
         }
+        chosen = any ? chosen.stream().limit(1).toList() : chosen;
         confirm(chosen, at);
         Map<String, Object> body = body(at);
         if (at.isPresent() && state.paused()) {

@@ -63,6 +63,17 @@ class OwnCommandsTest {
     }
 
     @Test
+    void restartWithAnyAndPendingChoosesAMemberThatNeedsARestart() throws Exception {
+        String pending =
+                "{\"api_url\":\"http://127.0.0.1:15502/patroni\",\"state\":\"running\",\"role\":\"replica\",\"pending_restart\":true}";
+        CtlFixture fixture = new CtlFixture("01-three-nodes", Map.of("members/n2", pending));
+        fixture.answers(Map.of("POST /restart", List.of(200, "restarted successfully")));
+        assertThat(fixture.run("", "restart", "bench", "--any", "--pending", "--force")
+                        .stdout())
+                .endsWith("Success: restart on member n2\n");
+    }
+
+    @Test
     void anAgentWithoutExplainGivesAClearError() throws Exception {
         CtlInProcess.Result result = newFixture().run("", "explain", "-m", "n1");
         assertThat(result.exit()).isEqualTo(1);
