@@ -181,7 +181,7 @@ final class Scenario {
             } else if (name.equals("ignore_slots")) {
                 config.put(name, List.of(tags(value)));
             } else {
-                config.put(name.equals("pause") ? "pause" : name, given);
+                config.put(name, given);
             }
         });
         config.put("postgresql", postgresql);

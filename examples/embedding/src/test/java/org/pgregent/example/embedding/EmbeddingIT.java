@@ -170,4 +170,13 @@ class EmbeddingIT {
                         .anyMatch(problem -> problem.startsWith("scope is not defined"))
                         .anyMatch(problem -> problem.startsWith("restapi.listen is not defined")));
     }
+
+    @Test
+    void aMapMayUseTheLegacyLocationOfAKey() {
+        assertThatThrownBy(() -> PgRegent.from(Map.of("postgresql", Map.of("name", "n1")))
+                        .start())
+                .isInstanceOfSatisfying(PgRegentException.class, e -> assertThat(e.problems())
+                        .anyMatch(problem -> problem.startsWith("scope is not defined"))
+                        .noneMatch(problem -> problem.startsWith("name is not defined")));
+    }
 }

@@ -9,6 +9,7 @@ import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.config.source.LegacyLayouts;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.security.AsUser;
 
@@ -38,7 +39,7 @@ public final class EmbeddedNode {
 
     public static EmbeddedNode of(Map<String, Object> configuration, Consumer<StatusBoard.Cycle> watcher)
             throws ConfigException {
-        return new EmbeddedNode(() -> Document.of(configuration, "the program"), watcher);
+        return new EmbeddedNode(() -> LegacyLayouts.upgrade(Document.of(configuration, "the program")), watcher);
     }
 
     public int run(Runnable onStarted) throws ConfigException {

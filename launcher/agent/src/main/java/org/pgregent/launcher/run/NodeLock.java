@@ -2,12 +2,13 @@ package org.pgregent.launcher.run;
 
 import java.io.IOException;
 import java.nio.channels.FileChannel;
-import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import org.pgregent.launcher.config.StateDirectory;
 import org.pgregent.launcher.config.schema.ConfigException;
@@ -18,9 +19,17 @@ import org.pgregent.launcher.config.schema.ConfigException;
  */
 final class NodeLock implements AutoCloseable {
 
+    /**
+     * The lock files that this JVM has open. A second agent in the same JVM must not open the file, because closing any
+     * descriptor of a file releases all locks that the process holds on it.
+     */
+    private static final Set<Path> OPEN = ConcurrentHashMap.newKeySet();
+
+    private final Path file;
     private final FileChannel channel;
 
-    private NodeLock(FileChannel channel) {
+    private NodeLock(Path file, FileChannel channel) {
+        this.file = file;
         this.channel = channel;
     }
 
@@ -33,19 +42,18 @@ final class NodeLock implements AutoCloseable {
         if (problem.isPresent()) {
             throw new ConfigException("regent.state_dir '" + stateDir + "' " + problem.get());
         }
-        Path file = stateDir.resolve("agent.lock");
         try {
             if (!Files.isDirectory(stateDir)) {
                 Files.createDirectories(
                         stateDir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
-            FileChannel channel = FileChannel.open(file, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+            Path file = stateDir.toRealPath().resolve("agent.lock");
             do {
-                if (tryAcquire(channel)) {
-                    return new NodeLock(channel);
+                Optional<NodeLock> lock = tryAcquire(file);
+                if (lock.isPresent()) {
+                    return lock.get();
                 }
             } while (tryAgain.getAsBoolean());
-            channel.close();
             throw new ConfigException("another agent is running with regent.state_dir " + stateDir
                     + ": stop it, or give this agent its own state directory");
         } catch (IOException e) {
@@ -53,21 +61,35 @@ final class NodeLock implements AutoCloseable {
         }
     }
 
-    /** Returns false if the lock is taken, whether by another process or by this JVM (where tryLock() throws). */
-    private static boolean tryAcquire(FileChannel channel) throws IOException {
+    private static Optional<NodeLock> tryAcquire(Path file) throws IOException {
+        if (!OPEN.add(file)) {
+            return Optional.empty();
+        }
         try {
-            return channel.tryLock() != null;
-        } catch (OverlappingFileLockException heldByThisJvm) {
-            return false;
+            NodeLock lock =
+                    new NodeLock(file, FileChannel.open(file, StandardOpenOption.CREATE, StandardOpenOption.WRITE));
+            if (lock.channel.tryLock() != null) {
+                return Optional.of(lock);
+            }
+            lock.close();
+            return Optional.empty();
+        } catch (IOException e) {
+            OPEN.remove(file);
+            throw e;
         }
     }
 
     @Override
-    public void close() {
+    public synchronized void close() {
+        if (!channel.isOpen()) {
+            return;
+        }
         try {
             channel.close();
         } catch (IOException e) {
             throw new java.io.UncheckedIOException(e);
+        } finally {
+            OPEN.remove(file);
         }
     }
 }

@@ -48,6 +48,9 @@ class NodeLockTest {
                     .as("a second lock in the same JVM")
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContaining("another agent is running");
+            assertThat(lockFromOtherProcess(state))
+                    .as("the failed attempt has not released the lock")
+                    .isEqualTo(1);
         }
         assertThat(lockFromOtherProcess(state)).isZero();
     }

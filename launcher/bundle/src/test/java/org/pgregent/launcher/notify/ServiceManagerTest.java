@@ -61,7 +61,7 @@ class ServiceManagerTest {
     void notificationsArriveInOrderFromThisProcess() throws Exception {
         String me = ProcessHandle.current().pid() + " ";
         for (String address : List.of(directory.resolve("notify").toString(), "@pgregent-" + me.strip())) {
-            List<String> lines = receive(address, 4, () -> {
+            List<String> lines = receive(address, 5, () -> {
                 try (ServiceManager manager = ServiceManager.of(Map.of("NOTIFY_SOCKET", address))) {
                     manager.ready();
                     manager.reloading();
@@ -70,12 +70,15 @@ class ServiceManagerTest {
                     // After STOPPING=1, this ready() call must not send another READY=1 to systemd.
                     manager.ready();
                 }
+                // This fifth message arrives next only if the last call sent nothing.
+                try (ServiceManager another = ServiceManager.of(Map.of("NOTIFY_SOCKET", address))) {
+                    another.stopping();
+                }
             });
-            assertThat(lines).hasSize(4);
             assertThat(lines.get(0)).isEqualTo(me + "READY=1");
             assertThat(lines.get(1)).matches(me + "RELOADING=1 MONOTONIC_USEC=\\d+");
             assertThat(lines.get(2)).isEqualTo(me + "READY=1");
-            assertThat(lines.get(3)).isEqualTo(me + "STOPPING=1");
+            assertThat(lines.subList(3, 5)).containsOnly(me + "STOPPING=1");
         }
     }
 
