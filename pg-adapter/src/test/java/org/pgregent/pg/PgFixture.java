@@ -30,7 +30,7 @@ import org.pgregent.pg.config.PgConfig.Authentication;
 import org.pgregent.pg.config.PgConfig.Bootstrap;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.Directories;
-import org.pgregent.pg.config.PgConfig.HostPort;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.config.PgConfig.Network;
 import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
@@ -71,7 +71,7 @@ public final class PgFixture implements AutoCloseable {
         return new PgConfig(
                 "it's a scope",
                 new NodeName(name),
-                new Network(List.of("127.0.0.1"), port, new HostPort("127.0.0.1", port)),
+                new Network(List.of("127.0.0.1"), port, new HostAndPort("127.0.0.1", port)),
                 new Directories(
                         directory.resolve("data"),
                         directory.resolve("data"),

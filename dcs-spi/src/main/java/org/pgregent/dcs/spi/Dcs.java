@@ -36,7 +36,7 @@ public interface Dcs extends AutoCloseable {
      * {@link WriteResult.LeaseGone} (a conflict is also allowed if the precondition fails too). Without a lease, the key is
      * detached from any previous lease and remains until it is deleted.
      *
-     * @throws DcsRefusedException if the value is too large for the DCS; nothing is written
+     * @throws DcsRefusedException if the value exceeds the size limit that every implementation must have; nothing is written
      */
     WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException;

@@ -19,7 +19,7 @@ public sealed interface WriteResult {
 
     /**
      * The precondition did not hold and the key is unchanged. {@code current} is the key's current version, or empty if
-     * the key does not exist or its version could not be read.
+     * the key does not exist or if a further request to read its version failed.
      */
     record Conflict(Optional<Version> current) implements WriteResult {
         public Conflict {

@@ -5,12 +5,13 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The host (IPv6 without brackets) and port of a URL. {@link URI#getHost} would reject names like {@code pg_1}. */
+/** A host (IPv6 without brackets) and a port. The HA rules may not use the SPI, which has a class of its own. */
 public record HostAndPort(String host, int port) {
 
     private static final Pattern AUTHORITY =
             Pattern.compile("(?:.*@)?+(?:\\[([^\\[\\]]+)]|([^:\\[\\]]+))(?::(\\d{0,5}))?");
 
+    /** Parses the address in a URL. {@link URI#getHost} would reject names like {@code pg_1}. */
     public static Optional<HostAndPort> of(URI url, int defaultPort) {
         Matcher parts = AUTHORITY.matcher(url.getRawAuthority() == null ? "" : url.getRawAuthority());
         if (!parts.matches()) {

@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.pg.config.PgConfig.HostPort;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.config.PgConfig.Network;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
@@ -75,7 +75,7 @@ public final class Connections {
         onlySocket = socket;
     }
 
-    public HostPort localAddress() {
+    public HostAndPort localAddress() {
         return network().local();
     }
 
@@ -160,11 +160,11 @@ public final class Connections {
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {
         Properties properties = properties(user, config.name().value(), deadline);
         properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
-        return open(new HostPort(node.host(), node.port()), node.database(), properties);
+        return open(new HostAndPort(node.host(), node.port()), node.database(), properties);
     }
 
     /** Opens a replication connection as the replication user, which pg_hba.conf admits wherever it admits standbys. */
-    public Connection replication(HostPort node, Deadline deadline) throws SQLException {
+    public Connection replication(HostAndPort node, Deadline deadline) throws SQLException {
         return open(
                 node,
                 config.database(),
@@ -180,7 +180,7 @@ public final class Connections {
         return properties;
     }
 
-    private Connection open(HostPort node, String database, Properties properties) throws SQLException {
+    private Connection open(HostAndPort node, String database, Properties properties) throws SQLException {
 
         String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
         return driver.connect("jdbc:postgresql://" + node + "/" + path, properties);

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ReplicaMethod;
 
@@ -35,27 +36,15 @@ public record PgConfig(
         Bootstrap bootstrap,
         Optional<String> customConf) {
 
-    public record HostPort(String host, int port) {
-        public HostPort {
-            require(!host.isEmpty(), "a host must not be empty");
-            require(port > 0 && port < 65536, "a port must be between 1 and 65535, not " + port);
-        }
-
-        @Override
-        public String toString() {
-            return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
-        }
-    }
-
     /**
      * @param listen the entries of {@code listen_addresses}
      * @param connect the address at which other members reach this server
      * @param socket whether the agent connects through a Unix socket, if the server has one
      * @param replicationSocket whether the agent's replication connections use a Unix socket
      */
-    public record Network(List<String> listen, int port, HostPort connect, boolean socket, boolean replicationSocket) {
+    public record Network(List<String> listen, int port, HostAndPort connect, boolean socket, boolean replicationSocket) {
 
-        public Network(List<String> listen, int port, HostPort connect) {
+        public Network(List<String> listen, int port, HostAndPort connect) {
             this(listen, port, connect, false, false);
         }
 
@@ -66,9 +55,9 @@ public record PgConfig(
             requireNonNull(connect, "connect");
         }
 
-        public HostPort local() {
+        public HostAndPort local() {
             boolean loopback = listen.stream().anyMatch(List.of("*", "localhost", "0.0.0.0", "127.0.0.1")::contains);
-            return new HostPort(loopback ? "localhost" : listen.get(0), port);
+            return new HostAndPort(loopback ? "localhost" : listen.get(0), port);
         }
     }
 

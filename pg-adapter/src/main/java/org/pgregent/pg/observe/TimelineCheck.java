@@ -17,7 +17,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.PgConfig.HostPort;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.postgresql.PGConnection;
@@ -57,7 +57,7 @@ public final class TimelineCheck {
         }
         Position mine = local.get();
         Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(new HostPort(leader.host(), leader.port()), limit);
+        try (Connection connection = connections.replication(new HostAndPort(leader.host(), leader.port()), limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
             return compare(mine, statement, leader, deadline);
@@ -93,7 +93,7 @@ public final class TimelineCheck {
 
     private String systemIdOf(Upstream other, Deadline deadline) throws PostgresException {
         Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(new HostPort(other.host(), other.port()), limit);
+        try (Connection connection = connections.replication(new HostAndPort(other.host(), other.port()), limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
             try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.pg.config.PgConfig.HostPort;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.process.Deadline;
 
 /** Tests connections to the local server: the address after a configuration change, and cleartext passwords. */
@@ -41,7 +41,7 @@ public class ConnectionsTest {
     void connectsToTheAddressThatTheServerWasStartedWith() throws Exception {
         PgConfig config = PgFixture.config(tempDir, "n1", 5432, PgFixture.USERS);
         Connections connections = new Connections(config, new PgPass(config.directories(), config.authentication()));
-        HostPort wanted = config.network().local();
+        HostAndPort wanted = config.network().local();
         assertThat(connections.localAddress()).isEqualTo(wanted);
         assertThat(connections.listensAsConfigured()).isTrue();
 
@@ -49,7 +49,7 @@ public class ConnectionsTest {
         Process server = server(config, "--listen_addresses=10.0.0.1,10.0.0.2", "--max_connections=9", "--port=5433");
         try {
             Files.writeString(lock, server.pid() + "\n");
-            assertThat(connections.localAddress()).isEqualTo(new HostPort("10.0.0.1", 5433));
+            assertThat(connections.localAddress()).isEqualTo(new HostAndPort("10.0.0.1", 5433));
             assertThat(connections.listensAsConfigured()).isFalse();
         } finally {
             server.destroyForcibly().waitFor();

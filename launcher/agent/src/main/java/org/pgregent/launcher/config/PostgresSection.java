@@ -14,6 +14,7 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ProgramOptions;
 import org.pgregent.core.model.ProgramOptions.Program;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.Schema;
 import org.pgregent.launcher.config.schema.Section;
@@ -54,7 +55,7 @@ final class PostgresSection {
     Optional<PgConfig> read(String scope, NodeName name, Path dataDir, Path stateDir, Section bootstrap) {
         // An invalid listen address has already been recorded. Continue with a placeholder to find further errors.
         Network network =
-                network().orElse(new Network(List.of("localhost"), 5432, new PgConfig.HostPort("localhost", 5432)));
+                network().orElse(new Network(List.of("localhost"), 5432, new HostAndPort("localhost", 5432)));
         Section authentication = section.section("authentication");
         Credentials superuser = credentials(authentication.section("superuser"), "postgres");
         Credentials replication = credentials(authentication.section("replication"), "replicator");
@@ -134,7 +135,7 @@ final class PostgresSection {
         }
         int lastComma = listen.lastIndexOf(',');
         Optional<HostPort> last = HostPort.parseLenient(listen.substring(lastComma + 1), 5432);
-        if (last.isEmpty() || last.get().host().isEmpty()) {
+        if (last.isEmpty() || last.get().host().isEmpty() || listen.strip().startsWith(",")) {
             section.problem(
                     "listen", "is not address[,address...]:port", "use a value such as 127.0.0.1,10.0.0.1:5432");
             return Optional.empty();
@@ -153,7 +154,7 @@ final class PostgresSection {
         Network listenOnly = new Network(
                 hosts,
                 last.get().port(),
-                new PgConfig.HostPort("localhost", last.get().port()));
+                new HostAndPort("localhost", last.get().port()));
         Optional<HostPort> connect = section.text("connect_address").flatMap(text -> {
             Optional<HostPort> address = HostPort.parseLenient(text, 5432);
             if (address.isEmpty() || address.get().isWildcard()) {
@@ -163,8 +164,8 @@ final class PostgresSection {
             }
             return address;
         });
-        PgConfig.HostPort connectAddress =
-                connect.map(a -> new PgConfig.HostPort(a.host(), a.port())).orElse(listenOnly.local());
+        HostAndPort connectAddress =
+                connect.map(a -> new HostAndPort(a.host(), a.port())).orElse(listenOnly.local());
         return Optional.of(new Network(
                 hosts,
                 listenOnly.port(),

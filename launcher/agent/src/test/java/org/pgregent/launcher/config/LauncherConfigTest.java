@@ -22,7 +22,7 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.config.PgConfig;
-import org.pgregent.pg.config.PgConfig.HostPort;
+import org.pgregent.core.model.HostAndPort;
 
 class LauncherConfigTest {
 
@@ -153,7 +153,7 @@ class LauncherConfigTest {
                 .isEqualTo(new RegentSection(Path.of("/srv/state"), Duration.ofSeconds(6), Optional.of("pg")));
         PgConfig postgres = config.postgres();
         assertThat(postgres.network().listen()).containsExactly("127.0.0.1", "10.0.0.1");
-        assertThat(postgres.network().connect()).isEqualTo(new HostPort("db1.example.org", 5433));
+        assertThat(postgres.network().connect()).isEqualTo(new HostAndPort("db1.example.org", 5433));
         assertThat(postgres.parameters()).containsOnly(Map.entry("shared_buffers", "16MB"), Map.entry("fsync", "off"));
         assertThat(postgres.bootstrap().initdb()).containsExactly("data-checksums", "encoding=UTF8");
         assertThat(config.postgresql())
