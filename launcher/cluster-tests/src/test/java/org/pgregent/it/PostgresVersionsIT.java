@@ -48,8 +48,11 @@ class PostgresVersionsIT {
             // the failover.
             RejoinIT.stopSendingWal(harness, old);
             harness.execute(old, "SET synchronous_commit TO local; CREATE TABLE only_there ()");
-            harness.killPostgres(old);
+            // Kill the agent too. It would restart PostgreSQL as a standby, from which the next leader may still stream
+            // the missing WAL.
+            harness.killAgentAndPostgres(old);
             DemoNode next = harness.awaitLeaderOtherThan(old);
+            harness.start(old);
             harness.awaitAllStreaming();
             harness.awaitInLog(old, "running pg_rewind from");
 
@@ -58,6 +61,10 @@ class PostgresVersionsIT {
                     .isEqualTo("200 Successfully switched over to \"%s\"".formatted(old.name()));
             harness.awaitAllStreaming();
             assertThat(SwitchoverIT.missingRows(harness, old)).isEmpty();
+
+            harness.killPostgres(old);
+            assertThat(SwitchoverIT.missingRows(harness, harness.awaitLeaderOtherThan(old)))
+                    .isEmpty();
         }
     }
 }
