@@ -36,6 +36,7 @@ final class EtcdDcs implements Dcs {
     private final Leases leases;
     private final Watches watches;
     private final BackgroundDiscovery discovery;
+    private final Optional<V2KeysCheck> v2;
 
     private EtcdDcs(EtcdSettings settings, Duration ttl, SrvLookup dns) {
         this.watching = Executors.newSingleThreadScheduledExecutor(daemons("etcd-watches"));
@@ -48,6 +49,7 @@ final class EtcdDcs implements Dcs {
         this.leases = new Leases(calls);
         this.watches = new Watches(connector, watching);
         this.discovery = new BackgroundDiscovery(settings, endpoints, calls, pages, background);
+        this.v2 = settings.section().equals("etcd") ? Optional.of(new V2KeysCheck(endpoints, pages)) : Optional.empty();
         connector.afterChange(watches::connectionChanged);
         // Refresh the server list in the background, and no more often than Patroni does.
         long tenTtls = Math.max(1, ttl.toMillis()) * 10;
@@ -75,14 +77,15 @@ final class EtcdDcs implements Dcs {
         String first = prefix + "/";
         // '0' follows '/' in ASCII, so this is the exclusive upper bound of all keys under the prefix.
         String end = prefix + "0";
+        DcsDeadline deadline = DcsDeadline.in(timeout);
         try {
-            GetResponse answer = calls.call(
-                    Calls.Kind.READ, "read " + prefix, DcsDeadline.in(timeout), client -> client.getKVClient()
-                            .get(
-                                    KeyWriter.bytes(first),
-                                    GetOption.builder()
-                                            .withRange(KeyWriter.bytes(end))
-                                            .build()));
+            GetResponse answer = calls.call(Calls.Kind.READ, "read " + prefix, deadline, client -> client.getKVClient()
+                    .get(
+                            KeyWriter.bytes(first),
+                            GetOption.builder().withRange(KeyWriter.bytes(end)).build()));
+            if (v2.isPresent()) {
+                v2.get().requireNoV2Keys(prefix, !answer.getKvs().isEmpty(), deadline);
+            }
             leases.rememberReadableKey(first);
             discovery.startOnce();
             return snapshot(answer);

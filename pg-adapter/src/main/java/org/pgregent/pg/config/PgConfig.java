@@ -42,7 +42,8 @@ public record PgConfig(
      * @param socket whether the agent connects through a Unix socket, if the server has one
      * @param replicationSocket whether the agent's replication connections use a Unix socket
      */
-    public record Network(List<String> listen, int port, HostAndPort connect, boolean socket, boolean replicationSocket) {
+    public record Network(
+            List<String> listen, int port, HostAndPort connect, boolean socket, boolean replicationSocket) {
 
         public Network(List<String> listen, int port, HostAndPort connect) {
             this(listen, port, connect, false, false);

@@ -23,9 +23,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.core.model.HostAndPort;
 import org.pgregent.pg.process.Deadline;
 
 /** Tests connections to the local server: the address after a configuration change, and cleartext passwords. */

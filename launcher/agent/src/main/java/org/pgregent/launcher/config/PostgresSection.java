@@ -11,10 +11,10 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ProgramOptions;
 import org.pgregent.core.model.ProgramOptions.Program;
-import org.pgregent.core.model.HostAndPort;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.Schema;
 import org.pgregent.launcher.config.schema.Section;
@@ -54,8 +54,7 @@ final class PostgresSection {
     /** Parses the section and adds any errors to {@code problems}. After an error, the result is empty or must not be used. */
     Optional<PgConfig> read(String scope, NodeName name, Path dataDir, Path stateDir, Section bootstrap) {
         // An invalid listen address has already been recorded. Continue with a placeholder to find further errors.
-        Network network =
-                network().orElse(new Network(List.of("localhost"), 5432, new HostAndPort("localhost", 5432)));
+        Network network = network().orElse(new Network(List.of("localhost"), 5432, new HostAndPort("localhost", 5432)));
         Section authentication = section.section("authentication");
         Credentials superuser = credentials(authentication.section("superuser"), "postgres");
         Credentials replication = credentials(authentication.section("replication"), "replicator");

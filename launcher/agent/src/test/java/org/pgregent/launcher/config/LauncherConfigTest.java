@@ -13,6 +13,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ReplicaMethod;
@@ -22,7 +23,6 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 import org.pgregent.pg.WatchdogConfig;
 import org.pgregent.pg.config.PgConfig;
-import org.pgregent.core.model.HostAndPort;
 
 class LauncherConfigTest {
 
