@@ -408,10 +408,7 @@ final class Faults {
      * agent that reads the new ttl while its previous lease still has the old ttl.
      */
     private void changeTtl(SimNode primary) {
-        // The ttl must be well above the slack, which is the time by which the DCS may expire a lease early.
-        long shortest = Math.max(
-                cluster.setup().shortestTtl().toSeconds(),
-                2 * cluster.setup().slack().toSeconds());
+        long shortest = cluster.setup().shortestChangedTtl().toSeconds();
         if (cluster.ledger().hadLeader()
                 && cluster.operator().changeTtl((int) shortest + random.nextInt(30))
                 && random.nextBoolean()) {

@@ -283,10 +283,15 @@ record Setup(
      * lease renewal takes two round trips.
      */
     Duration maxDcsRoundTrip() {
-        Duration shortest = faults.contains(Fault.TTL_CHANGED) ? shortestTtl() : ttl;
+        Duration shortest = faults.contains(Fault.TTL_CHANGED) ? shortestChangedTtl() : ttl;
         SafeTimes times = SafeTimes.of(shortest.minus(slack));
         long byLease = times.safeTtl().minus(times.stopMargin()).toMillis() / 8;
         return Duration.ofMillis(Math.min(byLease, retryTimeout.toMillis() * 2 / 5));
+    }
+
+    /** Returns the shortest ttl that the operator sets. It is well above the slack by which a lease may expire early. */
+    Duration shortestChangedTtl() {
+        return Duration.ofSeconds(Math.max(shortestTtl().toSeconds(), 2 * slack.toSeconds()));
     }
 
     boolean isSynchronous() {
