@@ -1,10 +1,10 @@
 package org.pgregent.dcs.consul;
 
+import static org.pgregent.dcs.testkit.Latency.measure;
+
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -27,10 +27,6 @@ final class ConsulBenchmark {
     private static final String BASE = "/service/main";
 
     private ConsulBenchmark() {}
-
-    private interface Step {
-        void run() throws DcsException, InterruptedException;
-    }
 
     public static void main(String[] args) throws Exception {
         for (int count : new int[] {1, 3}) {
@@ -146,18 +142,5 @@ final class ConsulBenchmark {
 
     private static long since(long start) {
         return (System.nanoTime() - start) / 1_000_000;
-    }
-
-    private static void measure(String what, int count, Step step) throws Exception {
-        List<Long> micros = new ArrayList<>();
-        for (int i = 0; i < count; i++) {
-            long start = System.nanoTime();
-            step.run();
-            micros.add((System.nanoTime() - start) / 1000);
-        }
-        micros.sort(null);
-        System.out.printf(
-                "%s: median %.1f ms, p99 %.1f ms%n",
-                what, micros.get(count / 2) / 1e3, micros.get(count * 99 / 100) / 1e3);
     }
 }

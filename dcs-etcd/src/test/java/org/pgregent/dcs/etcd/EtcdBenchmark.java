@@ -1,8 +1,8 @@
 package org.pgregent.dcs.etcd;
 
+import static org.pgregent.dcs.testkit.Latency.measure;
+
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -24,10 +24,6 @@ final class EtcdBenchmark {
     private static final int COUNT = 500;
 
     private EtcdBenchmark() {}
-
-    private interface Step {
-        void run() throws Exception;
-    }
 
     public static void main(String[] args) throws Exception {
         for (int members : new int[] {1, 3}) {
@@ -52,23 +48,25 @@ final class EtcdBenchmark {
         }
         for (int round = 0; round < 2; round++) {
             System.out.println(round == 0 ? "cold:" : "warm:");
-            measure("read of 20 keys", () -> dcs.readAll("/service/main", CALL));
+            measure("  read of 20 keys", COUNT, () -> dcs.readAll("/service/main", CALL));
             Version[] version = {
                 written(dcs.put("/service/main/config", new byte[100], Expect.anything(), Optional.empty(), CALL))
             };
             measure(
-                    "compare-and-set",
+                    "  compare-and-set",
+                    COUNT,
                     () -> version[0] = written(dcs.put(
                             "/service/main/config", new byte[100], Expect.at(version[0]), Optional.empty(), CALL)));
             measure(
-                    "put of a held key",
+                    "  put of a held key",
+                    COUNT,
                     () -> written(dcs.put(
                             "/service/main/members/n1",
                             new byte[300],
                             Expect.heldBy(lease),
                             Optional.of(lease),
                             CALL)));
-            measure("renew", () -> dcs.renew(lease, CALL));
+            measure("  renew", COUNT, () -> dcs.renew(lease, CALL));
             measureWatchLatency(dcs);
         }
     }
@@ -77,7 +75,7 @@ final class EtcdBenchmark {
         Semaphore hinted = new Semaphore(0);
         try (Watch watch = dcs.watch(Set.of("/service/main/leader"), hinted::release)) {
             hinted.tryAcquire(10, TimeUnit.SECONDS);
-            measure("put to hint", () -> {
+            measure("  put to hint", COUNT, () -> {
                 hinted.drainPermits();
                 dcs.put("/service/main/leader", new byte[2], Expect.anything(), Optional.empty(), CALL);
                 if (!hinted.tryAcquire(10, TimeUnit.SECONDS)) {
@@ -89,19 +87,6 @@ final class EtcdBenchmark {
 
     private static Version written(WriteResult result) {
         return ((WriteResult.Written) result).version();
-    }
-
-    private static void measure(String what, Step step) throws Exception {
-        List<Long> micros = new ArrayList<>();
-        for (int i = 0; i < COUNT; i++) {
-            long start = System.nanoTime();
-            step.run();
-            micros.add((System.nanoTime() - start) / 1000);
-        }
-        micros.sort(null);
-        System.out.printf(
-                "  %s: median %.1f ms, p99 %.1f ms%n",
-                what, micros.get(COUNT / 2) / 1e3, micros.get(COUNT * 99 / 100) / 1e3);
     }
 
     /**

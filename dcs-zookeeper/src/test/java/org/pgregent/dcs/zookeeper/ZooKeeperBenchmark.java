@@ -1,12 +1,12 @@
 package org.pgregent.dcs.zookeeper;
 
+import static org.pgregent.dcs.testkit.Latency.measure;
+
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -32,11 +32,9 @@ final class ZooKeeperBenchmark {
     private static final Duration CALL = Duration.ofSeconds(5);
     private static final Duration TTL = Duration.ofSeconds(30);
 
-    private ZooKeeperBenchmark() {}
+    private static final int COUNT = 500;
 
-    private interface Step {
-        void run() throws DcsException;
-    }
+    private ZooKeeperBenchmark() {}
 
     public static void main(String[] args) throws Exception {
         for (int size : new int[] {1, 3}) {
@@ -89,21 +87,22 @@ final class ZooKeeperBenchmark {
         Semaphore hints = new Semaphore(0);
         for (int round = 1; round <= 2; round++) {
             String title = where + ", round " + round + ", ";
-            measure(title + "read of 20 keys", () -> dcs.readAll("/service/main", CALL));
+            measure(title + "read of 20 keys", COUNT, () -> dcs.readAll("/service/main", CALL));
             Version[] seen = {
                 dcs.readAll("/service/main", CALL).get(status).orElseThrow().version()
             };
-            measure(title + "compare-and-set", () -> {
+            measure(title + "compare-and-set", COUNT, () -> {
                 WriteResult result = dcs.put(status, new byte[100], Expect.at(seen[0]), Optional.empty(), CALL);
                 seen[0] = ((WriteResult.Written) result).version();
             });
             measure(
                     title + "put of a held key",
+                    COUNT,
                     () -> dcs.put(
                             "/service/main/members/n1", new byte[300], Expect.heldBy(lease), Optional.of(lease), CALL));
-            measure(title + "renew", () -> dcs.renew(lease, CALL));
+            measure(title + "renew", COUNT, () -> dcs.renew(lease, CALL));
             Watch watch = dcs.watch(Set.of("/service/main/leader"), hints::release);
-            measure(title + "put to hint", () -> {
+            measure(title + "put to hint", COUNT, () -> {
                 hints.drainPermits();
                 dcs.put("/service/main/leader", new byte[2], Expect.anything(), Optional.empty(), CALL);
                 hints.acquireUninterruptibly();
@@ -136,20 +135,6 @@ final class ZooKeeperBenchmark {
                         watch.getClass().getSimpleName());
             }
         }
-    }
-
-    private static void measure(String what, Step step) throws DcsException {
-        int count = 500;
-        List<Long> micros = new ArrayList<>();
-        for (int i = 0; i < count; i++) {
-            long start = System.nanoTime();
-            step.run();
-            micros.add((System.nanoTime() - start) / 1000);
-        }
-        micros.sort(null);
-        System.out.printf(
-                "%s: median %.1f ms, p99 %.1f ms%n",
-                what, micros.get(count / 2) / 1e3, micros.get(count * 99 / 100) / 1e3);
     }
 
     private static void measureServerFailures(Ensemble ensemble, Dcs dcs, Lease lease) throws Exception {
