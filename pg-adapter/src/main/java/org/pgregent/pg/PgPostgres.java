@@ -32,6 +32,7 @@ import org.pgregent.pg.copy.CrashRecovery;
 import org.pgregent.pg.copy.Initdb;
 import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ReplicaCreation;
+import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.observe.ClusterIdentityFile;
 import org.pgregent.pg.observe.HistoryArchiver;
@@ -77,6 +78,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final WalRecords wal;
     private final TimelineCheck timelineCheck;
     private final Slots slots;
+    private final SlotCopier slotCopier;
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
@@ -141,7 +143,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new ReplayedTimeline(timelineCheck, skipped),
                 changes);
         this.slots = new Slots(sql);
-
+        this.slotCopier = new SlotCopier(config.dataDir(), sql, connections, passwords);
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(
                 config.dataDir(),
@@ -362,7 +364,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         }
         boolean open =
                 process.postmaster().isPresent() && process.announcedState().equals("ready");
-        return timelineCheck.compare(open, leader, deadline);
+        return timelineCheck.compare(
+                open, leader, settings.replication().standbyCluster().isPresent(), deadline);
     }
 
     @Override
@@ -459,6 +462,19 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
+    public void fetchSlots(PostgresSettings settings, Upstream primary, List<String> names, Duration timeout)
+            throws PostgresException, InterruptedException {
+        files.beforeConnecting(settings);
+        slotCopier.fetch(primary, names, Deadline.in(timeout));
+    }
+
+    @Override
+    public ServerStatus statusOf(Upstream other, Duration timeout) throws PostgresException {
+        TimelineCheck.Identity found = timelineCheck.identify(other, Deadline.in(timeout));
+        return new ServerStatus(!found.inRecovery(), found.flushed());
+    }
+
+    @Override
     public void awaitStandbyNames(StandbyNames names, boolean wereEmpty, Duration timeout)
             throws PostgresException, InterruptedException {
         senders.awaitStandbyNames(names, wereEmpty, Deadline.in(timeout));
@@ -484,6 +500,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void close() {
         archiver.close();
         stalls.close();
+        slots.close();
         probe.shutDown();
         process.close();
         scripts.close();

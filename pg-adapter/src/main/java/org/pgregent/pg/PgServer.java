@@ -18,6 +18,7 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ServerDirectories;
+import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.observe.ReadinessWaiter;
@@ -119,7 +120,7 @@ final class PgServer {
             skipped.dropUnused();
         }
         rewind.requireNoInterruptedRewind(controlData, ready);
-        rewind.archiveBeforeFollowing(role, controlData);
+        rewind.archiveBeforeFollowing(settings, role, controlData);
         writeFiles(settings, role, ready);
         Optional<SortedMap<String, String>> former =
                 readiness.needsPreviousConfig() ? files.restorePrevious(settings, role) : Optional.empty();
@@ -127,6 +128,9 @@ final class PgServer {
         ServerDirectories.createMissing(config.dataDir(), files.values());
         ServerDirectories.removeSocketLocks(
                 config.dataDir(), files.values(), Objects.requireNonNull(parameters.get("port")));
+        if (role.standby()) {
+            SlotCopier.install(config.dataDir(), parameters);
+        }
         clientsHeld.set(settings.isStrict() && !role.standby());
         gate.around(clientsHeld.isSet(), () -> {
             process.start(
@@ -307,7 +311,6 @@ final class PgServer {
     }
 
     private void runReloadCallback(PostgresSettings settings) {
-        scripts.runCallback(
-                settings, new Callback(Callback.Event.ON_RELOAD, files.isStandby() ? Role.REPLICA : Role.PRIMARY));
+        scripts.runCallback(settings, new Callback(Callback.Event.ON_RELOAD, settings.role(files.isStandby())));
     }
 }

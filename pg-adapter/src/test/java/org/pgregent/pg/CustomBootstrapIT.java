@@ -155,7 +155,10 @@ class CustomBootstrapIT {
                         + "'; touch \"$dir/recovery.signal\"");
         PgConfig.Credentials user = PgFixture.USERS.replication();
         String source = ConnInfo.forScripts(
-                "postgres", user, "127.0.0.1", a.config.network().port());
+                "postgres",
+                user,
+                "127.0.0.1",
+                Integer.toString(a.config.network().port()));
         Commands.run(
                         List.of(program("pg_basebackup"), "-D", backup.toString(), "-d", source, "-c", "fast"),
                         Map.of("PGPASSWORD", user.password().orElseThrow()),

@@ -9,6 +9,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.Versioned;
@@ -32,7 +33,7 @@ final class ActionExecutor {
 
     private static final Logger LOG = LoggerFactory.getLogger(ActionExecutor.class);
 
-    record Context(ClusterView cluster, Settings settings, DynamicConfig config, CycleBudget budget) {}
+    record Context(ClusterView cluster, NodeView node, Settings settings, DynamicConfig config, CycleBudget budget) {}
 
     record ExitStatus(int exitCode, String message) {}
 
@@ -183,7 +184,8 @@ final class ActionExecutor {
                 LOG.warn("Not making PostgreSQL writable: this node has accepted another primary in failsafe mode");
                 return false;
             }
-            postgresTasks.start(task, c.settings(), c.cluster(), guard::acknowledged);
+            postgresTasks.start(
+                    task, c.settings(), c.settings().postgresIn(c.cluster(), c.node()), guard::acknowledged);
             if (task instanceof Action.Reinitialize reinit) {
                 requests.answer(reinit.requestId(), new PendingRequests.Answer(true, "reinitialize started"));
             }
@@ -286,8 +288,12 @@ final class ActionExecutor {
 
     /** Writes the leader's final WAL position to /status, where the next leader compares its own WAL with it. */
     private boolean recordPosition(Lsn optime, Optional<String> seenVersion, Context c) throws DcsException {
-        Action.StatusUpdate update =
-                new Action.StatusUpdate(Optional.of(optime), Map.of(), List.of(), Optional.empty());
+        Action.StatusUpdate update = new Action.StatusUpdate(
+                Optional.of(optime),
+                Map.of(),
+                List.of(),
+                status(c).map(StatusView::leaderFields).orElse(Map.of()),
+                Optional.empty());
         return writeStatus(layout.renderStatus(update, status(c)), seenVersion, c);
     }
 

@@ -18,6 +18,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
@@ -199,8 +200,11 @@ public final class Agent implements AutoCloseable {
         boolean changed = board.publish(cycle);
         log(decision, cluster, changed);
         stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
+        stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
+                .ifPresent(LOG::warn);
         memory = decision.memory();
-        boolean done = executor.run(decision.action(), new ActionExecutor.Context(cluster, settings, config, budget));
+        boolean done =
+                executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
         boolean queriesPeers =
                 decision.action() instanceof Action.ProbeMembers && clusterAtPeerQuery.isEmpty() && budget.isSlow();
         boolean awaitsAnswers = decision.action() instanceof Action.Wait
@@ -265,7 +269,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private void runCallbacks(ClusterView cluster, NodeView node) {
-        CallbackState.Next next = callbackState.after(cluster, node, settings.paused());
+        CallbackState.Next next = callbackState.after(cluster, node, settings);
         callbackState = next.reported();
         next.callback().ifPresent(callback -> ports.scripts().runCallback(settings.postgres(), callback));
     }
@@ -319,7 +323,8 @@ public final class Agent implements AutoCloseable {
     }
 
     private void log(Decision decision, ClusterView cluster, boolean changed) {
-        Level level = changed ? Level.INFO : Level.DEBUG;
+        // A reason that is logged as a warning is not repeated at level INFO.
+        Level level = changed && !decision.warning().equals(Optional.of(decision.because())) ? Level.INFO : Level.DEBUG;
         boolean idle = decision.because().startsWith("no action. ");
         LOG.atLevel(idle ? Level.DEBUG : level)
                 .addMarker(HEARTBEAT)
@@ -339,21 +344,30 @@ public final class Agent implements AutoCloseable {
         return !released && decision.memory().leader().lease().isPresent();
     }
 
-    private static boolean isToBecomePrimary(Decision decision, NodeView node) {
-        return node.postgres().isReplica()
-                || decision.memory().promotion().announced()
-                || node.runningTask().map(task -> task.kind().makesWritable()).orElse(false);
+    /** Returns the role that this leader announces in its member key beyond what PostgreSQL reports, if any. */
+    private Optional<Role> announcedRole(Decision decision, NodeView node) {
+        if (settings.standbyCluster().isPresent() && !node.mayBeWritable()) {
+            return Optional.of(Role.STANDBY_LEADER);
+        }
+        return Optional.of(Role.PRIMARY)
+                .filter(role -> node.postgres().isReplica()
+                        || decision.memory().promotion().announced()
+                        || node.runningTask()
+                                .map(task -> task.kind().makesWritable())
+                                .orElse(false));
     }
 
     private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done) {
         boolean unchanged =
                 decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
         NodeView node = unchanged ? before : readNode(budget.forPostgres());
-        boolean noSync = decision.memory().standby().isUnfit();
+        boolean noSync = decision.memory().standby().isUnfit()
+                || decision.memory().slots().staysAsynchronous();
         memberWriter.publish(
                 cluster,
                 noSync ? node.with(node.tags().withNoSync(), node.postgres()) : node,
-                leads(decision, done) && isToBecomePrimary(decision, node),
+                leads(decision, done) ? announcedRole(decision, node) : Optional.empty(),
+                decision.memory().slots().ready(),
                 decision.memory().restart().planned(),
                 settings.paused(),
                 lease.lease(),

@@ -11,7 +11,6 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.Marker;
 import org.slf4j.MarkerFactory;
-import org.slf4j.event.Level;
 
 /** Logs each problem in the dynamic configuration once. Used only by the HA loop thread. */
 final class ConfigWarnings {
@@ -28,18 +27,9 @@ final class ConfigWarnings {
         List<String> warnings = new ArrayList<>(settings.warnings());
         lease.times().flatMap(times -> timingWarning(settings, times)).ifPresent(warnings::add);
         if (!warnings.equals(warned)) {
-            warnings.forEach(warning -> warn(settings, warning));
+            warnings.forEach(warning -> LOG.warn(CONFIGURATION, warning));
             warned = List.copyOf(warnings);
         }
-    }
-
-    /** Logs the warning. An unsupported setting prevents failover, so it is logged at level ERROR. */
-    private static void warn(Settings settings, String warning) {
-        boolean unsupported =
-                !settings.unsupported().isEmpty() && warning.startsWith(String.join(", ", settings.unsupported()));
-        LOG.atLevel(unsupported ? Level.ERROR : Level.WARN)
-                .addMarker(CONFIGURATION)
-                .log(warning);
     }
 
     boolean isUsable(DynamicConfig offered) {

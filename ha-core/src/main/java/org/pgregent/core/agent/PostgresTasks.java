@@ -5,7 +5,6 @@ import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
@@ -86,8 +85,8 @@ final class PostgresTasks {
         postgres.syncSlots(plan, timeout);
     }
 
-    void start(Action.Task task, Settings settings, ClusterView cluster, Supplier<GuardView> guard) {
-        runner.start(task.kind(), body(task, settings, settings.postgresIn(cluster), guard));
+    void start(Action.Task task, Settings settings, PostgresSettings pg, Supplier<GuardView> guard) {
+        runner.start(task.kind(), body(task, settings, pg, guard));
     }
 
     private interface Work {
@@ -156,17 +155,19 @@ final class PostgresTasks {
             return () -> Optional.of(postgres.compareWith(pg, compare.leader(), QUERY));
         } else if (task instanceof Action.ProbeUpstream probe) {
             return work(() -> postgres.requireReachable(pg, probe.upstream(), QUERY));
+        } else if (task instanceof Action.FetchSlots fetch) {
+            return work(() -> postgres.fetchSlots(pg, fetch.leader(), fetch.names(), Duration.ofHours(1)));
         } else if (task instanceof Action.Checkpoint) {
             return work(() -> postgres.checkpoint(Duration.ofMinutes(10)));
         }
-        return task.kind().isOfSynchronousMode() ? work(syncWork(task, settings)) : dataWork(task, pg, guard);
+        return task.kind().isOfSynchronousMode() ? work(syncWork(task, settings, pg)) : dataWork(task, pg, guard);
     }
 
-    private Work syncWork(Action.Task task, Settings settings) {
+    private Work syncWork(Action.Task task, Settings settings, PostgresSettings pg) {
         if (task instanceof Action.SetStandbyNames set) {
             var names = new PostgresSettings.Synchronous(
                     set.names(), true, settings.sync().strict());
-            return () -> postgres.applyConfiguration(settings.postgres().with(names), QUERY);
+            return () -> postgres.applyConfiguration(pg.with(names), QUERY);
         } else if (task instanceof Action.AwaitStandbyNames await) {
             return () -> postgres.awaitStandbyNames(await.names(), await.wereEmpty(), STANDBY_NAMES_TIMEOUT);
         } else if (task instanceof Action.AdmitClients) {
@@ -291,7 +292,7 @@ final class PostgresTasks {
     private void cloneStandby(Action.Clone clone, PostgresSettings settings)
             throws PostgresException, InterruptedException {
         try {
-            postgres.cloneFrom(settings, clone.source(), UNLIMITED);
+            postgres.cloneFrom(settings.forCloning(clone.source()), clone.source(), UNLIMITED);
             LOG.info("bootstrapped {}", clone.sourceDescription());
         } catch (PostgresException e) {
             throw new PostgresException("failed to bootstrap " + clone.sourceDescription() + ": " + e.getMessage(), e);

@@ -19,6 +19,15 @@ final class StallWarnings {
 
     private final Map<String, Stall> stalls = new HashMap<>();
 
+    /** When each of the decisions' own warnings last occurred. */
+    private final Map<String, Long> warnings = new HashMap<>();
+
+    /** Returns the decision's own warning, unless an earlier decision had it at most {@code gap} ago. */
+    Optional<String> firstWarning(Decision decision, Now now, Duration gap) {
+        warnings.values().removeIf(last -> now.since(last).compareTo(gap) > 0);
+        return decision.warning().filter(text -> warnings.put(text, now.monotonicNanos()) == null);
+    }
+
     /** Warns once if decisions with the same remedy recur for a minute, with no break longer than {@code gap}. */
     Optional<String> after(Decision decision, Now now, Duration gap) {
         stalls.values().removeIf(stall -> now.since(stall.lastNanos()).compareTo(gap) > 0);

@@ -233,10 +233,14 @@ public final class ClusterLayout {
         return Json.write(lines);
     }
 
-    /** Renders the /status key with the number of the timeline that is about to begin. Other fields are preserved. */
+    /**
+     * Renders the /status key with the number of the timeline that is about to begin. The slot positions are removed:
+     * they may lie beyond the switch point, and a standby that advanced its slots to them would skip new changes.
+     */
     public byte[] renderStatus(Timeline next, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
         previous.ifPresent(p -> fields.putAll(p.fields()));
+        fields.remove("slots");
         fields.put(StatusView.TIMELINE, next.number());
         return Json.write(fields);
     }
@@ -254,6 +258,8 @@ public final class ClusterLayout {
             fields.put("retain_slots", update.retainSlots());
         }
         previous.ifPresent(p -> p.fields().forEach(fields::putIfAbsent));
+        fields.keySet().removeAll(StatusView.LEADER_FIELDS);
+        fields.putAll(update.leaderFields());
         return Json.write(fields);
     }
 

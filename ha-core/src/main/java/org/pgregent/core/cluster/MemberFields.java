@@ -37,9 +37,9 @@ public final class MemberFields {
         this.ownVersion = ownVersion;
     }
 
-    /** {@code mayBecomePrimary} means that this node holds the leader key and is about to become primary. */
+    /** {@code leadsAs} is the role that this node has or is about to have as the holder of the leader key. */
     public Map<String, Object> of(
-            NodeView node, boolean mayBecomePrimary, Optional<RestartPlan> plannedRestart, boolean paused) {
+            NodeView node, Optional<Role> leadsAs, Optional<RestartPlan> plannedRestart, boolean paused) {
         PostgresView pg = node.postgres();
         String state = state(node);
         Map<String, Object> fields = new LinkedHashMap<>();
@@ -47,11 +47,15 @@ public final class MemberFields {
         fields.put("conn_url", now.connUrl());
         fields.put("api_url", now.apiUrl());
         fields.put("state", state);
-        boolean promoted = !pg.isPrimary() && mayBecomePrimary || pg.isReplica() && node.promotionRequested();
-        fields.put("role", promoted ? MemberView.PROMOTED : role(node).patroniName());
+        boolean promoted = !pg.isPrimary() && leadsAs.equals(Optional.of(Role.PRIMARY))
+                || pg.isReplica() && node.promotionRequested();
+        boolean standbyLeader = pg.isReplica() && leadsAs.equals(Optional.of(Role.STANDBY_LEADER));
+        fields.put(
+                "role",
+                promoted ? MemberView.PROMOTED : (standbyLeader ? Role.STANDBY_LEADER : role(node)).patroniName());
         fields.put("version", ClusterLayout.CONTRACT_VERSION);
         now.proxyUrl().ifPresent(url -> fields.put("proxy_url", url));
-        if (pg.isPrimary() && !checkpointed(pg)) {
+        if (standbyLeader || pg.isPrimary() && !checkpointed(pg)) {
             fields.put("checkpoint_after_promote", false);
         }
         Map<String, Object> tags = published(node.tags());

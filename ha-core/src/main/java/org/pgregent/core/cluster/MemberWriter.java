@@ -2,12 +2,14 @@ package org.pgregent.core.cluster;
 
 import java.time.Duration;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.RestartPlan;
+import org.pgregent.core.model.Role;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -44,7 +46,8 @@ public final class MemberWriter {
     public void publish(
             ClusterView cluster,
             NodeView node,
-            boolean mayBecomePrimary,
+            Optional<Role> leadsAs,
+            List<String> readySlots,
             Optional<RestartPlan> plannedRestart,
             boolean paused,
             Optional<Lease> lease,
@@ -53,8 +56,11 @@ public final class MemberWriter {
         if (lease.isEmpty() || !cluster.reachable() || timeout.isZero() || timeout.isNegative()) {
             return;
         }
-        Map<String, Object> current = fields.of(node, mayBecomePrimary, plannedRestart, paused);
+        Map<String, Object> current = fields.of(node, leadsAs, plannedRestart, paused);
         cluster.outsideUpstream(node).ifPresent(u -> current.put(MemberView.OUTSIDE, u.host() + ":" + u.port()));
+        if (!readySlots.isEmpty()) {
+            current.put(MemberView.READY_SLOTS, readySlots);
+        }
         Optional<String> leaseId = lease.map(Lease::id);
         boolean readBefore = cluster.readNanos() - writtenNanos < 0;
         // Check that the member key still holds this agent's last write, because a delayed earlier write may have

@@ -14,6 +14,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
@@ -118,6 +119,7 @@ public sealed interface Action {
                 entry(AdmitClients.class, TaskKind.ADMIT_CLIENTS),
                 entry(TerminateSenders.class, TaskKind.TERMINATE_SENDERS),
                 entry(RecordCaughtUp.class, TaskKind.RECORD_CAUGHT_UP),
+                entry(FetchSlots.class, TaskKind.FETCH_SLOTS),
                 entry(InitDb.class, TaskKind.INITDB),
                 entry(Clone.class, TaskKind.CLONE),
                 entry(StartPrimary.class, TaskKind.START_PRIMARY),
@@ -163,6 +165,9 @@ public sealed interface Action {
     /** Removes the marker file that says that this newly cloned standby has not caught up yet. */
     record RecordCaughtUp() implements Task {}
 
+    /** Reads logical slots from the primary. They come into being at the next start of this standby. */
+    record FetchSlots(Upstream leader, List<String> names) implements Task {}
+
     record InitDb() implements Task {}
 
     /** Clones from a member or, without a source, from elsewhere such as a backup. The description is logged. */
@@ -206,8 +211,13 @@ public sealed interface Action {
 
     record RemoveData(Upstream survivor) implements Task {}
 
+    /** {@code leaderFields} are the pgregent-specific fields; see {@link StatusView#LEADER_FIELDS}. */
     record StatusUpdate(
-            Optional<Lsn> optime, Map<String, Lsn> slots, List<String> retainSlots, Optional<String> seenVersion) {}
+            Optional<Lsn> optime,
+            Map<String, Lsn> slots,
+            List<String> retainSlots,
+            Map<String, Object> leaderFields,
+            Optional<String> seenVersion) {}
 
     record HistoryUpdate(List<HistoryEntry> entries, Optional<String> seenVersion) {}
 }

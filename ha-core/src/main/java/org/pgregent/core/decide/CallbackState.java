@@ -7,6 +7,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 
@@ -26,19 +27,26 @@ public record CallbackState(Optional<Role> role, Optional<String> server) {
      * Returns the callback script to run now, if any. In pause, a stopped primary does not trigger on_role_change,
      * because an operator may have stopped it.
      */
-    public Next after(ClusterView cluster, NodeView node, boolean paused) {
+    public Next after(ClusterView cluster, NodeView node, Settings settings) {
         PostgresView postgres = node.postgres();
         if (postgres.role().isPresent()) {
-            return running(node, postgres.role().get());
+            boolean leads = cluster.isLeader(node.name());
+            // A standby leader keeps that role until it is promoted, although the cluster is no longer a standby
+            // cluster.
+            boolean awaitsPromotion = leads && postgres.isReplica() && role.equals(Optional.of(Role.STANDBY_LEADER));
+            return running(
+                    node,
+                    awaitsPromotion
+                            ? Role.STANDBY_LEADER
+                            : settings.roleOf(postgres.role().get(), leads));
         }
         boolean wasRunning = server.isPresent() && postgres.isStopped();
         if (wasRunning && (isTask(node, TaskKind.STOP) || isTask(node, TaskKind.REINITIALIZE))) {
             // On agent shutdown the role is unchanged. If only leadership is given up, the role becomes "demoted".
             return node.shutdownRequested() ? down(Event.ON_STOP, role) : down(Event.ON_STOP, roleAfterDemotion());
         }
-        boolean notLeader = cluster.reachable()
-                && cluster.leader().map(l -> !l.name().equals(node.name())).orElse(true);
-        boolean lost = notLeader && !paused && node.runningTask().isEmpty();
+        boolean notLeader = cluster.reachable() && !cluster.isLeader(node.name());
+        boolean lost = notLeader && !settings.paused() && node.runningTask().isEmpty();
         return wasRunning && lost && role.equals(Optional.of(Role.PRIMARY))
                 ? down(Event.ON_ROLE_CHANGE, roleAfterDemotion())
                 : withoutCallback(this);

@@ -116,8 +116,11 @@ public record DcsMemory(
         Optional<String> claim =
                 s.cluster().initialize().filter(i -> i.value().isEmpty()).map(i -> i.version());
         // A running primary counts as bootstrapping too: Patroni publishes that role before it fills /initialize.
+        // The first node of a standby cluster is bootstrapped by cloning the source.
         boolean bootstrapping = s.cluster().members().stream()
-                .anyMatch(m -> m.isInitializing() || m.reportsPrimary() && !m.reportsDown());
+                .anyMatch(m -> m.isInitializing()
+                        || s.inStandbyCluster() && m.state().equals("creating replica")
+                        || m.reportsPrimary() && !m.reportsDown());
         if (claim.isEmpty() || bootstrapping || claim.equals(s.node().claim())) {
             return Optional.empty();
         }

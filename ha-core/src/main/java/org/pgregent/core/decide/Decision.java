@@ -10,9 +10,16 @@ import java.util.Optional;
  *
  * @param because the reason as one sentence for the operator; external tools match on some of these texts
  * @param remedy advice for the operator; it is logged as a warning if decisions with this remedy persist for a minute
+ * @param warning a line that is logged as a warning at once, but only once for as long as decisions repeat it
  */
 public record Decision(
-        Action action, String because, Memory memory, Duration revisitIn, String rule, Optional<String> remedy) {
+        Action action,
+        String because,
+        Memory memory,
+        Duration revisitIn,
+        String rule,
+        Optional<String> remedy,
+        Optional<String> warning) {
 
     public Decision {
         requireNonNull(action, "action");
@@ -26,15 +33,19 @@ public record Decision(
     }
 
     public Decision(Action action, String because, Memory memory, Duration revisitIn, String rule) {
-        this(action, because, memory, revisitIn, rule, Optional.empty());
+        this(action, because, memory, revisitIn, rule, Optional.empty(), Optional.empty());
     }
 
     /** Adds advice for the operator, in full sentences, unless the decision already has more specific advice. */
     public Decision withRemedy(String text) {
-        return new Decision(action, because, memory, revisitIn, rule, remedy.or(() -> Optional.of(text)));
+        return new Decision(action, because, memory, revisitIn, rule, remedy.or(() -> Optional.of(text)), warning);
+    }
+
+    public Decision withWarning(String text) {
+        return new Decision(action, because, memory, revisitIn, rule, remedy, Optional.of(text));
     }
 
     Decision by(String ruleName) {
-        return new Decision(action, because, memory, revisitIn, ruleName, remedy);
+        return new Decision(action, because, memory, revisitIn, ruleName, remedy, warning);
     }
 }

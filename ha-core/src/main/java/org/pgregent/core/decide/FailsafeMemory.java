@@ -47,7 +47,8 @@ public record FailsafeMemory(
         // Reset failsafe mode if PostgreSQL stops or restarts, because a member that saw it down may promote.
         boolean starts =
                 s.node().runningTask().map(t -> t.kind().makesWritable()).orElse(false);
-        if (!s.node().mayBeWritable() || starts || s.anotherLeads()) {
+        // A standby leader needs no failsafe mode, but keeps the /failsafe key, which restricts elections, up to date.
+        if (!(s.node().mayBeWritable() || s.isInLeadersRole()) || starts || s.anotherLeads()) {
             return new FailsafeMemory(FailsafeKeyMemory.NONE, LeaseView.NONE, Optional.empty(), patroni);
         }
         return new FailsafeMemory(

@@ -6,7 +6,6 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
-import org.pgregent.core.model.PostgresView.Control;
 
 /**
  * The leadership state that is kept between HA cycles.
@@ -16,7 +15,6 @@ import org.pgregent.core.model.PostgresView.Control;
  * @param justRenewed whether the last action was a lease renewal, so that the other HA rules have priority now
  * @param brokenSince since when this node has been leader while its PostgreSQL is down or unresponsive
  * @param letsLeaseExpire PostgreSQL neither responds nor exits, so the lease is left to expire to allow a failover
- * @param ledBeforeUnsupportedMode this node has been the only leader since before an unsupported mode was configured
  * @param slotsSeen for each member's replication slot, when the leader last saw that member
  */
 public record LeaderMemory(
@@ -27,20 +25,11 @@ public record LeaderMemory(
         Optional<Long> brokenSince,
         Lsn highestStandbyLsn,
         boolean letsLeaseExpire,
-        boolean ledBeforeUnsupportedMode,
         SortedMap<String, Long> slotsSeen)
         implements Memory.Part {
 
     static final LeaderMemory NONE = new LeaderMemory(
-            Optional.empty(),
-            false,
-            Optional.empty(),
-            false,
-            Optional.empty(),
-            Lsn.ZERO,
-            false,
-            false,
-            new TreeMap<>());
+            Optional.empty(), false, Optional.empty(), false, Optional.empty(), Lsn.ZERO, false, new TreeMap<>());
 
     public LeaderMemory {
         slotsSeen = Collections.unmodifiableSortedMap(new TreeMap<>(slotsSeen));
@@ -71,24 +60,7 @@ public record LeaderMemory(
                 broken ? brokenSince.or(() -> Optional.of(s.now().monotonicNanos())) : Optional.empty(),
                 furthest,
                 letsLeaseExpire && unresponsive && !s.paused(),
-                ledBeforeUnsupportedMode(s),
                 !s.cluster().reachable() ? slotsSeen : s.iLead() ? slotsSeen(s) : new TreeMap<>());
-    }
-
-    private boolean ledBeforeUnsupportedMode(Situation s) {
-        boolean anotherLeads = s.cluster().reachable() && !s.iLead() && !s.nobodyLeads();
-        // A stopped server that last ran as primary counts as primary: it may have crashed and be about to restart.
-        boolean primary = s.postgres().isPrimary()
-                || s.postgres().isStopped()
-                        && s.postgres().control().map(Control::wasPrimary).orElse(false);
-        boolean leads = primary && (s.iLead() || !s.cluster().reachable());
-        // A primary that already ran when this agent started, as in a migration from Patroni, keeps running even with
-        // an unsupported mode. Otherwise the cluster would have no primary.
-        boolean adopted = s.postgres().isPrimary() && !everLed;
-        return !anotherLeads
-                && (ledBeforeUnsupportedMode
-                        || adopted
-                        || leads && s.settings().unsupported().isEmpty());
     }
 
     private SortedMap<String, Long> slotsSeen(Situation s) {
@@ -128,7 +100,6 @@ public record LeaderMemory(
                 brokenSince,
                 highestStandbyLsn,
                 letsLeaseExpire,
-                ledBeforeUnsupportedMode,
                 slotsSeen);
     }
 
@@ -141,33 +112,16 @@ public record LeaderMemory(
                 brokenSince,
                 highestStandbyLsn,
                 letsLeaseExpire,
-                ledBeforeUnsupportedMode,
                 slotsSeen);
     }
 
     LeaderMemory justRenewed(boolean kept) {
         return new LeaderMemory(
-                lease,
-                everLed,
-                lastRenewal,
-                kept,
-                brokenSince,
-                highestStandbyLsn,
-                letsLeaseExpire,
-                ledBeforeUnsupportedMode,
-                slotsSeen);
+                lease, everLed, lastRenewal, kept, brokenSince, highestStandbyLsn, letsLeaseExpire, slotsSeen);
     }
 
     public LeaderMemory lettingLeaseExpire() {
         return new LeaderMemory(
-                lease,
-                everLed,
-                lastRenewal,
-                justRenewed,
-                brokenSince,
-                highestStandbyLsn,
-                true,
-                ledBeforeUnsupportedMode,
-                slotsSeen);
+                lease, everLed, lastRenewal, justRenewed, brokenSince, highestStandbyLsn, true, slotsSeen);
     }
 }

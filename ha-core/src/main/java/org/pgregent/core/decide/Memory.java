@@ -21,6 +21,7 @@ public record Memory(
         RestartMemory restart,
         SyncMemory sync,
         StandbyMemory standby,
+        SlotMemory slots,
         TaskMemory tasks) {
 
     public sealed interface Part
@@ -34,6 +35,7 @@ public record Memory(
                     RestartMemory,
                     SyncMemory,
                     StandbyMemory,
+                    SlotMemory,
                     TaskMemory {}
 
     public static Memory startingAt(long nanos) {
@@ -50,6 +52,7 @@ public record Memory(
                 RestartMemory.NONE,
                 SyncMemory.NONE,
                 StandbyMemory.NONE,
+                SlotMemory.NONE,
                 TaskMemory.NONE);
     }
 
@@ -69,6 +72,7 @@ public record Memory(
                 last.restart,
                 last.sync.updated(s),
                 last.standby.updated(s),
+                last.slots.updated(s),
                 last.tasks.updated(s));
     }
 
@@ -106,6 +110,7 @@ public record Memory(
                 next instanceof RestartMemory part ? part : restart,
                 next instanceof SyncMemory part ? part : sync,
                 next instanceof StandbyMemory part ? part : standby,
+                next instanceof SlotMemory part ? part : slots,
                 next instanceof TaskMemory part ? part : tasks);
     }
 }

@@ -40,6 +40,8 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
                 done
                         ? with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), Divergence.NONE, now, false)))
                         : next;
+            // The source of a standby cluster may change its timeline unnoticed, so compare again after a failed start.
+            case START_REPLICA -> !done && s.inStandbyCluster() ? with(Optional.empty()) : next;
             case REMOVE_DATA -> done ? with(Optional.empty()) : next;
             case CLONE, REINITIALIZE, CRASH_RECOVERY -> with(Optional.empty());
             default -> task.kind().makesWritable() ? with(Optional.empty()) : next;

@@ -7,14 +7,17 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.LeaseView;
+import org.pgregent.core.model.LogicalSlots;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -145,9 +148,27 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return node.postgres();
     }
 
-    /** Whether PostgreSQL has the leader's role, which is primary as long as standby clusters are unsupported. */
+    public boolean inStandbyCluster() {
+        return settings.leadersRole() == Role.STANDBY_LEADER;
+    }
+
+    /** Returns this node's role, if PostgreSQL reports one. */
+    public Optional<Role> role() {
+        return postgres().role().map(role -> settings.roleOf(role, iLead() && !node.promotionRequested()));
+    }
+
+    /** Whether this node has the role that a leader has in this cluster: primary, or standby leader. */
     public boolean isInLeadersRole() {
-        return postgres().isPrimary();
+        return role().equals(Optional.of(settings.leadersRole()));
+    }
+
+    /** Whether the guard must be armed while this node leads. A standby leader accepts no writes and needs no fencing. */
+    public boolean needsGuard() {
+        return !inStandbyCluster() || node.mayBeWritable();
+    }
+
+    public LogicalSlots logicalSlots() {
+        return LogicalSlots.of(cluster, settings);
     }
 
     public Optional<PromotionMemory.WalEnd> walEnd() {
@@ -255,11 +276,34 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     public boolean leaderIsUp() {
-        return leaderMember().map(m -> m.isRunning() && m.reportsPrimary()).orElse(false);
+        return leaderMember()
+                .map(m -> m.isRunning() && (inStandbyCluster() ? m.reportsStandbyLeader() : m.reportsPrimary()))
+                .orElse(false);
     }
 
-    /** Returns the replicatefrom member if it is running, otherwise the leader. Empty with the nostream tag. */
+    /** Returns the server outside the cluster that a standby cluster replicates from. */
+    public Optional<Upstream> source() {
+        return settings.standbyCluster().flatMap(StandbyCluster::source);
+    }
+
+    /** Whether this node of a standby cluster gets its WAL from outside the cluster, as no other member leads. */
+    public boolean followsSource() {
+        return inStandbyCluster() && !anotherLeads();
+    }
+
+    /** Returns the server whose WAL history this node must share: the source of a standby cluster, or the leader. */
+    public Optional<Upstream> rewindSource() {
+        return source().or(() -> leaderMember().flatMap(MemberView::asUpstream));
+    }
+
+    /**
+     * Returns the source if this node follows it, else the replicatefrom member if it is running, else the leader.
+     * Empty if WAL comes from the archive alone.
+     */
     public Optional<Upstream> wantedUpstream() {
+        if (followsSource()) {
+            return source();
+        }
         if (node.tags().noStream()) {
             return Optional.empty();
         }
@@ -284,7 +328,13 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return cluster.timeline().map(this::timelineBegunByAnother).orElse(false);
     }
 
+    /** Returns the leader and its timeline. The source's timeline is known from the history files fetched from it. */
     public Optional<RecoveryMemory.ComparedLeader> comparedLeader() {
+        if (followsSource()) {
+            Optional<Timeline> newest =
+                    postgres().wal().newestTimeline().or(postgres().wal()::timeline);
+            return source().map(source -> new RecoveryMemory.ComparedLeader(source.name(), newest));
+        }
         return leaderMember().map(m -> new RecoveryMemory.ComparedLeader(m.name(), m.timeline()));
     }
 
@@ -325,7 +375,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** Whether the guard is needed despite maintenance mode, which is only while this node is becoming primary. */
     public boolean guardedInPause() {
-        if (!paused() || postgres().isPrimary()) {
+        if (!paused() || postgres().isPrimary() || !needsGuard()) {
             return false;
         }
         boolean becoming = node.promotionRequested() && !postgres().isStopped()

@@ -2,6 +2,7 @@ package org.pgregent.core.model;
 
 import static java.util.Objects.requireNonNull;
 
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -85,6 +86,44 @@ public record ClusterView(
         return tags.replicateFrom();
     }
 
+    /** Returns the standbys through which WAL reaches this node, nearest first. Empty if it streams from the leader. */
+    public List<MemberView> cascadeAbove(NodeName name, Tags tags) {
+        List<MemberView> above = new ArrayList<>();
+        Optional<MemberView> next = replicateFrom(name, tags).flatMap(this::runningStandby);
+        while (next.isPresent() && !above.contains(next.get())) {
+            above.add(next.get());
+            next = replicateFrom(next.get().name(), next.get().tags()).flatMap(this::runningStandby);
+        }
+        return above;
+    }
+
+    private Optional<MemberView> runningStandby(String name) {
+        return members.stream()
+                .filter(m -> m.name().value().equals(name) && m.isRunning() && !isLeader(m.name()))
+                .findFirst();
+    }
+
+    /** Whether the leader key names this node, on whichever lease. */
+    public boolean isLeader(NodeName name) {
+        return leader.filter(key -> key.name().equals(name)).isPresent();
+    }
+
+    public boolean isStandbyCluster() {
+        return config.flatMap(key -> StandbyCluster.of(key.value())).isPresent();
+    }
+
+    /** Whether the cluster has had a standby leader since a primary last updated the /history key. */
+    public boolean lastLeaderWasStandby() {
+        return status.map(key -> key.value().fields().get(StatusView.STANDBY_LEADER))
+                .filter(value -> value.toString().equals(standbyLeaderField()))
+                .isPresent();
+    }
+
+    /** Returns the value that a standby leader writes to {@link StatusView#STANDBY_LEADER}. */
+    public String standbyLeaderField() {
+        return "after-timeline-" + recordedTimeline().map(Timeline::number).orElse(1L);
+    }
+
     public FailsafeMap failsafeMap() {
         return failsafe.map(Versioned::value).orElse(FailsafeMap.EMPTY);
     }
@@ -105,13 +144,11 @@ public record ClusterView(
                 .isPresent();
         return pg.upstream()
                 .filter(u -> !pg.isPrimary() && (pg.isStreaming() || answered))
-                .filter(u -> !isMember(u));
+                .filter(u -> !isMember(u) && !isStandbyCluster());
     }
 
     public boolean isMember(Upstream upstream) {
-        return members.stream()
-                .flatMap(m -> m.asUpstream().stream())
-                .anyMatch(m -> m.host().equals(upstream.host()) && m.port() == upstream.port());
+        return members.stream().flatMap(m -> m.asUpstream().stream()).anyMatch(upstream::hasAddressOf);
     }
 
     public Optional<SystemId> systemId() {
@@ -123,8 +160,15 @@ public record ClusterView(
         return initialize.isEmpty() && leader.isEmpty() && config.isEmpty() && status.isEmpty() && history.isEmpty();
     }
 
-    /** Returns the cluster's current timeline according to the /history key. */
+    /**
+     * Returns the cluster's current timeline according to the /history key. A standby cluster gets its timelines from
+     * its source, so the key says nothing about them until the first primary has written it again.
+     */
     public Optional<Timeline> timeline() {
+        return isStandbyCluster() || lastLeaderWasStandby() ? Optional.empty() : recordedTimeline();
+    }
+
+    private Optional<Timeline> recordedTimeline() {
         return history.map(h -> h.value().isEmpty()
                 ? new Timeline(1)
                 : new Timeline(h.value().get(h.value().size() - 1).timeline().number() + 1));
@@ -132,7 +176,7 @@ public record ClusterView(
 
     /** Returns the highest timeline in /history or reserved in /status, even by an unfinished promotion. */
     public Optional<Timeline> highestReservedTimeline() {
-        return Stream.of(timeline(), status.flatMap(s -> s.value().timeline()))
+        return Stream.of(recordedTimeline(), status.flatMap(s -> s.value().timeline()))
                 .flatMap(Optional::stream)
                 .max(Comparator.naturalOrder());
     }

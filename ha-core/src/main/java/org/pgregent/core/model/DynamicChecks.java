@@ -5,7 +5,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
 import org.pgregent.core.model.ProgramOptions.Program;
 
 final class DynamicChecks {
@@ -13,18 +12,18 @@ final class DynamicChecks {
     /** An invalid value for one of these keys rejects the whole configuration, as no safe value can be guessed. */
     private static final List<NumberKey> TIMERS = List.of(NumberKey.TTL, NumberKey.LOOP_WAIT, NumberKey.RETRY_TIMEOUT);
 
-    private static final List<FlagKey> BOOLEANS =
-            List.of(FlagKey.PAUSE, FlagKey.CHECK_TIMELINE, FlagKey.FAILSAFE_MODE, FlagKey.SYNCHRONOUS_MODE_STRICT);
+    private static final List<FlagKey> BOOLEANS = List.of(
+            FlagKey.PAUSE,
+            FlagKey.CHECK_TIMELINE,
+            FlagKey.FAILSAFE_MODE,
+            FlagKey.SYNCHRONOUS_MODE_STRICT,
+            FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS);
 
     private static final List<FlagKey> POSTGRESQL_BOOLEANS = List.of(
             FlagKey.USE_PG_REWIND,
             FlagKey.USE_SLOTS,
             FlagKey.REMOVE_ON_REWIND_FAILURE,
             FlagKey.REMOVE_ON_DIVERGED_TIMELINES);
-
-    /** Keys of the postgresql section that are not read from the dynamic configuration yet. */
-    private static final List<String> POSTGRESQL_UNUSED =
-            List.of("parameters_standby_leader", "pg_hba_standby_leader", "pg_ident_standby_leader");
 
     private DynamicChecks() {}
 
@@ -60,14 +59,14 @@ final class DynamicChecks {
                 && !mode.toString().toLowerCase(Locale.ROOT).equals("quorum")) {
             warnings.add("synchronous_mode is '" + mode + "', but must be on, off or quorum; using off.");
         }
-        List<String> unsupported = unsupported(config);
-        if (!unsupported.isEmpty()) {
+        StandbyCluster.of(config).ifPresent(standby -> warnings.addAll(standby.warnings()));
+        PermanentSlots slots = PermanentSlots.of(config);
+        warnings.addAll(slots.warnings());
+        if (!slots.logical().isEmpty() && !hasLogicalWal(config)) {
             warnings.add(
-                    String.join(", ", unsupported)
-                            + " in the dynamic configuration is not supported by this version. A running primary keeps running, but no other"
-                            + " pgregent node can take over from it. Remove the setting, or keep Patroni running on at least one node.");
+                    "the logical slots %s need wal_level=logical. Run 'regentctl edit-config -p wal_level=logical', then restart all members."
+                            .formatted(slots.logical().keySet()));
         }
-        warnings.addAll(PermanentSlots.of(config).warnings());
         Object ignored = config.document().get("ignore_slots");
         if (ignored != null && !isListOfMappings(ignored)) {
             warnings.add("ignore_slots must be a list of mappings; entries that are not mappings have no effect.");
@@ -75,14 +74,6 @@ final class DynamicChecks {
         Map<String, Object> postgresql = config.section("postgresql");
         for (Program program : List.of(Program.BASEBACKUP, Program.REWIND)) {
             ProgramOptions.of(program, postgresql).refused().forEach(why -> warnings.add(why + "; it is ignored."));
-        }
-        List<String> unused = POSTGRESQL_UNUSED.stream()
-                .filter(key -> postgresql.get(key) != null)
-                .map(key -> "postgresql." + key)
-                .toList();
-        if (!unused.isEmpty()) {
-            warnings.add("the dynamic configuration sets " + String.join(", ", unused)
-                    + ", which this version does not support; it is ignored.");
         }
         return warnings;
     }
@@ -100,20 +91,8 @@ final class DynamicChecks {
         }
     }
 
-    static boolean isStandbyCluster(DynamicConfig config) {
-        Map<String, Object> standby = config.section("standby_cluster");
-        return Stream.of("host", "port", "restore_command")
-                .map(standby::get)
-                .anyMatch(value -> value != null && !value.toString().isEmpty());
-    }
-
-    /** Returns the configured features that this version does not support and that are unsafe to ignore. */
-    static List<String> unsupported(DynamicConfig config) {
-        List<String> found = new ArrayList<>();
-        if (isStandbyCluster(config)) {
-            found.add("standby_cluster");
-        }
-        found.addAll(PermanentSlots.of(config).unsupported());
-        return found;
+    private static boolean hasLogicalWal(DynamicConfig config) {
+        return config.section("postgresql").get("parameters") instanceof Map<?, ?> parameters
+                && "logical".equalsIgnoreCase(String.valueOf(parameters.get("wal_level")));
     }
 }

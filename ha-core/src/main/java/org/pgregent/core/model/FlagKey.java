@@ -10,6 +10,8 @@ public record FlagKey(String path, boolean fallback) {
     public static final FlagKey CHECK_TIMELINE = new FlagKey("check_timeline", false);
     public static final FlagKey FAILSAFE_MODE = new FlagKey("failsafe_mode", false);
     public static final FlagKey SYNCHRONOUS_MODE_STRICT = new FlagKey("synchronous_mode_strict", false);
+    public static final FlagKey MANAGE_SYNCHRONIZED_STANDBY_SLOTS =
+            new FlagKey("manage_synchronized_standby_slots", false);
     public static final FlagKey USE_PG_REWIND = new FlagKey("postgresql.use_pg_rewind", false);
     public static final FlagKey USE_SLOTS = new FlagKey("postgresql.use_slots", true);
     public static final FlagKey REMOVE_ON_REWIND_FAILURE =

@@ -28,6 +28,10 @@ public record Lsn(long bytes) implements Comparable<Lsn> {
         return a.compareTo(b) >= 0 ? a : b;
     }
 
+    public static Lsn min(Lsn a, Lsn b) {
+        return a.compareTo(b) <= 0 ? a : b;
+    }
+
     public long behind(Lsn other) {
         return Math.max(0, other.bytes - bytes);
     }

@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import java.net.URI;
 import java.util.Collections;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
@@ -16,6 +17,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
 
     /** A pgregent-specific field: the address of the member's upstream, if that is not a member in this DCS. */
     public static final String OUTSIDE = "regent_follows";
+
+    /** A pgregent-specific field: the logical slots that a consumer can use if this standby is promoted. */
+    public static final String READY_SLOTS = "regent_ready_slots";
 
     public MemberView {
         requireNonNull(name, "name");
@@ -49,6 +53,14 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return role().equals("primary") || role().equals("master");
     }
 
+    public boolean reportsStandbyLeader() {
+        return role().equals(Role.STANDBY_LEADER.patroniName());
+    }
+
+    public List<?> readySlots() {
+        return fields.get(READY_SLOTS) instanceof List<?> names ? names : List.of();
+    }
+
     public boolean mayBecomePrimary() {
         return role().equals(PROMOTED);
     }
@@ -58,7 +70,7 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return fields.containsKey(OUTSIDE);
     }
 
-    /** Whether the member runs pgregent rather than Patroni, which supports some modes that pgregent does not yet. */
+    /** Whether the member runs pgregent rather than Patroni. */
     public boolean runsPgregent() {
         return fields.containsKey("regent_version");
     }

@@ -7,19 +7,25 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
-import org.pgregent.core.model.PostgresView.Slot;
+import org.pgregent.core.model.PostgresView.Logical;
 
 /**
  * The permanent replication slots, as defined by {@code slots} in the dynamic configuration.
  *
  * @param physical the slots that every node eligible as leader creates, and that standbys advance to the leader's LSN
- * @param untouched the names of all other configured slots, which are never created, advanced or dropped
+ * @param logical the slots that the primary creates, and that are copied to standbys
+ * @param untouched the names of slots with an invalid definition, which are never created, advanced or dropped
  */
 public record PermanentSlots(
-        SortedSet<String> physical, SortedSet<String> untouched, List<String> unsupported, List<String> warnings) {
+        SortedSet<String> physical,
+        SortedMap<String, Logical> logical,
+        SortedSet<String> untouched,
+        List<String> warnings) {
 
     private static final Pattern NAME = Pattern.compile("[a-z0-9_]{1,63}");
 
@@ -29,32 +35,32 @@ public record PermanentSlots(
     public PermanentSlots {
         physical = Collections.unmodifiableSortedSet(new TreeSet<>(physical));
         untouched = Collections.unmodifiableSortedSet(new TreeSet<>(untouched));
-        unsupported = List.copyOf(unsupported);
+        logical = Collections.unmodifiableSortedMap(new TreeMap<>(logical));
         warnings = List.copyOf(warnings);
     }
 
+    /** Returns the slots for this kind of cluster. A standby cluster has no logical slots. */
     static PermanentSlots of(DynamicConfig config) {
+        String clusterType = StandbyCluster.of(config).isPresent() ? "standby" : "primary";
         for (String key : KEYS) {
             Object value = config.document().get(key);
             if (value != null && !value.equals(Map.of())) {
-                return new Reader(key).read(value, config.section(key));
+                return new Reader(key, clusterType).read(value, config.section(key));
             }
         }
-        return new Reader("slots").done();
-    }
-
-    public boolean include(Slot slot) {
-        return untouched.contains(slot.name()) || slot.physical() && physical.contains(slot.name());
+        return new Reader("slots", clusterType).done();
     }
 
     private static final class Reader {
         private final String key;
+        private final String clusterType;
         private final SortedSet<String> physical = new TreeSet<>();
         private final SortedSet<String> untouched = new TreeSet<>();
-        private final List<String> unsupported = new ArrayList<>();
+        private final SortedMap<String, Logical> logical = new TreeMap<>();
         private final List<String> warnings = new ArrayList<>();
 
-        Reader(String key) {
+        Reader(String key, String clusterType) {
+            this.clusterType = clusterType;
             this.key = key;
         }
 
@@ -71,7 +77,7 @@ public record PermanentSlots(
         }
 
         PermanentSlots done() {
-            return new PermanentSlots(physical, untouched, unsupported, warnings);
+            return new PermanentSlots(physical, logical, untouched, warnings);
         }
 
         private void entry(String name, Object value) {
@@ -84,19 +90,26 @@ public record PermanentSlots(
             boolean noOptions = value == null || value.toString().equals("0");
             Map<?, ?> given = value instanceof Map<?, ?> map ? map : Map.of();
             String type = text(given, "type", inferType(given));
-            String cluster = text(given, "cluster_type", "primary");
+            String cluster = text(given, "cluster_type", clusterType);
             if (!noOptions && !(value instanceof Map)
-                    || !Set.of("physical", "logical").contains(type)
+                    || !type.equals("physical") && !(type.equals("logical") && type.equals(inferType(given)))
                     || !Set.of("primary", "standby").contains(cluster)) {
                 untouched.add(name);
-                warnings.add("Bad value for slot '%s' in %s: %s; it is not created. Write %s: {type: physical}."
+                warnings.add(("Bad value for slot '%s' in %s: %s; it is not created. Write %s: {type: physical},"
+                                + " or {type: logical, database: NAME, plugin: NAME}.")
                         .formatted(name, key, value, name));
-            } else if (type.equals("logical") || cluster.equals("standby")) {
-                untouched.add(name);
-                unsupported.add(
-                        "%s.%s (%s)".formatted(key, name, type.equals("logical") ? "logical" : "cluster_type standby"));
-            } else {
+            } else if (type.equals("physical") && cluster.equals(clusterType)) {
                 physical.add(name);
+            } else if (type.equals("logical") && clusterType.equals("primary")) {
+                boolean failover =
+                        Conversions.bool(text(given, "failover", "off")).orElse(false);
+                logical.put(
+                        name,
+                        new Logical(
+                                String.valueOf(given.get("database")),
+                                String.valueOf(given.get("plugin")),
+                                failover,
+                                false));
             }
         }
 

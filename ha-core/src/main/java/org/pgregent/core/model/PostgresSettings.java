@@ -18,7 +18,25 @@ public record PostgresSettings(
         SortedMap<String, String> parameters,
         Map<String, Object> dynamic,
         List<String> hba,
-        Optional<Synchronous> synchronous) {
+        Optional<Synchronous> synchronous,
+        Replication replication) {
+
+    /**
+     * The settings that follow from a node's place in the cluster. They override the user's parameters.
+     *
+     * @param feedback whether hot_standby_feedback must be on, to retain the catalog rows that logical slots need
+     * @param synchronizesSlots whether sync_replication_slots must be on
+     * @param holdsConsumers whether synchronized_standby_slots must list the slots of the synchronous standbys
+     */
+    public record Replication(
+            Optional<StandbyCluster> standbyCluster,
+            boolean standbyLeader,
+            boolean feedback,
+            boolean synchronizesSlots,
+            boolean holdsConsumers) {
+
+        public static final Replication NONE = new Replication(Optional.empty(), false, false, false, false);
+    }
 
     /**
      * How the agent writes synchronous_standby_names to the configuration file.
@@ -51,11 +69,34 @@ public record PostgresSettings(
     }
 
     public PostgresSettings(SortedMap<String, String> parameters, Map<String, Object> dynamic, List<String> hba) {
-        this(parameters, dynamic, hba, Optional.empty());
+        this(parameters, dynamic, hba, Optional.empty(), Replication.NONE);
     }
 
     public PostgresSettings with(Synchronous managed) {
-        return new PostgresSettings(parameters, dynamic, hba, Optional.of(managed));
+        return new PostgresSettings(parameters, dynamic, hba, Optional.of(managed), replication);
+    }
+
+    public PostgresSettings with(Replication place) {
+        return new PostgresSettings(parameters, dynamic, hba, synchronous, place);
+    }
+
+    /** Returns the settings for cloning from a source outside the cluster, which has its own replica creation methods. */
+    public PostgresSettings forCloning(Optional<Upstream> source) {
+        Optional<StandbyCluster> standby =
+                replication.standbyCluster().filter(given -> given.source().equals(source));
+        List<String> methods =
+                standby.map(given -> ReplicaMethod.names(given.section())).orElse(List.of());
+        if (standby.isEmpty() || methods.isEmpty() && source.isEmpty()) {
+            return this;
+        }
+        Map<String, Object> changed = new TreeMap<>(dynamic);
+        changed.put("create_replica_methods", methods);
+        return new PostgresSettings(parameters, changed, hba, synchronous, replication);
+    }
+
+    /** Returns the role whose role-specific settings and callback arguments apply. */
+    public Role role(boolean standby) {
+        return !standby ? Role.PRIMARY : replication.standbyLeader() ? Role.STANDBY_LEADER : Role.REPLICA;
     }
 
     public boolean isStrict() {
@@ -84,7 +125,8 @@ public record PostgresSettings(
 
     /** Returns a hash for detecting configuration changes. It does not depend on which standbys are synchronous. */
     public String fingerprint() {
-        return Integer.toHexString((parameters + "|" + new TreeMap<>(dynamic) + "|" + hba).hashCode())
+        return Integer.toHexString(
+                        (parameters + "|" + new TreeMap<>(dynamic) + "|" + hba + "|" + replication).hashCode())
                 + (synchronous.isPresent() ? "s" : "");
     }
 }

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One observation of this node's PostgreSQL. Values that could not be determined are empty, never guessed.
@@ -82,6 +83,7 @@ public record PostgresView(
      * @param timeline the timeline of the highest of the written, received and replayed LSNs
      * @param latestEnd on a standby, the last position that its upstream reported
      * @param insufficientSettings the parameters that are lower than on the primary and thus pause replay until a restart
+     * @param newestTimeline on a standby that does not stream, the highest timeline that has a history file in pg_wal
      */
     public record Wal(
             Optional<Lsn> written,
@@ -91,7 +93,8 @@ public record PostgresView(
             Optional<Instant> replayTimestamp,
             boolean replayPaused,
             Optional<Lsn> latestEnd,
-            Optional<String> insufficientSettings) {
+            Optional<String> insufficientSettings,
+            Optional<Timeline> newestTimeline) {
 
         public Wal(
                 Optional<Lsn> written,
@@ -101,7 +104,16 @@ public record PostgresView(
                 Optional<Instant> replayTimestamp,
                 boolean replayPaused,
                 Optional<Lsn> latestEnd) {
-            this(written, received, replayed, timeline, replayTimestamp, replayPaused, latestEnd, Optional.empty());
+            this(
+                    written,
+                    received,
+                    replayed,
+                    timeline,
+                    replayTimestamp,
+                    replayPaused,
+                    latestEnd,
+                    Optional.empty(),
+                    Optional.empty());
         }
 
         public static final Wal UNKNOWN = new Wal(
@@ -136,7 +148,29 @@ public record PostgresView(
         }
 
         public Wal withInsufficientSettings(Optional<String> found) {
-            return new Wal(written, received, replayed, timeline, replayTimestamp, replayPaused, latestEnd, found);
+            return new Wal(
+                    written,
+                    received,
+                    replayed,
+                    timeline,
+                    replayTimestamp,
+                    replayPaused,
+                    latestEnd,
+                    found,
+                    newestTimeline);
+        }
+
+        public Wal withNewestTimeline(Optional<Timeline> found) {
+            return new Wal(
+                    written,
+                    received,
+                    replayed,
+                    timeline,
+                    replayTimestamp,
+                    replayPaused,
+                    latestEnd,
+                    insufficientSettings,
+                    found);
         }
 
         public Optional<Lsn> position() {
@@ -203,7 +237,30 @@ public record PostgresView(
             Optional<Lsn> restartLsn,
             boolean hasXmin,
             boolean lost,
-            boolean temporary) {
+            boolean temporary,
+            Optional<Lsn> confirmedFlush,
+            Optional<Long> catalogXmin) {
+
+        /** Returns the position that the leader publishes: restart_lsn, or confirmed_flush_lsn for a logical slot. */
+        public Optional<Lsn> position() {
+            return physical() ? restartLsn : confirmedFlush;
+        }
+
+        public boolean isSynced() {
+            return logical.filter(Logical::synced).isPresent();
+        }
+
+        public boolean isFailover() {
+            return logical.filter(Logical::failover).isPresent();
+        }
+
+        /** Whether this is a logical slot with the database and plugin of the given definition. */
+        public boolean matches(@Nullable Logical wanted) {
+            return wanted != null
+                    && logical.filter(own -> own.database().equals(wanted.database())
+                                    && own.plugin().equals(wanted.plugin()))
+                            .isPresent();
+        }
 
         public boolean physical() {
             return logical.isEmpty();

@@ -20,9 +20,9 @@ public record RestartRequest(Map<String, Object> fields) {
     }
 
     /** Returns the request's condition that this server does not meet, if any. Tools may match on the text. */
-    public Optional<String> mismatch(PostgresView postgres) {
+    public Optional<String> mismatch(PostgresView postgres, Optional<Role> role) {
         boolean otherRole = text("role")
-                .map(wanted -> !wanted.equals(postgres.isPrimary() ? "primary" : postgres.isReplica() ? "replica" : ""))
+                .map(wanted -> !wanted.equals(role.map(Role::patroniName).orElse("")))
                 .orElse(false);
         if (otherRole) {
             return Optional.of("host role mismatch");

@@ -16,7 +16,7 @@ import org.pgregent.core.model.PostgresView.Slot;
  *
  * @param replicaStartTimeout {@code pg_ctl_timeout}: how long to wait for a standby to start
  * @param primaryRaceBackoff how long standbys delay the election after the leader is lost, while its WAL still arrives
- * @param unsupported the enabled features that this version lacks; with any of them, this node never becomes leader
+ * @param manageSynchronizedStandbySlots whether consumers of failover slots wait for the synchronous standbys
  */
 public record Settings(
         Duration ttl,
@@ -37,7 +37,8 @@ public record Settings(
         List<Map<?, ?>> ignoreSlots,
         Duration primaryRaceBackoff,
         SyncSettings sync,
-        List<String> unsupported,
+        boolean manageSynchronizedStandbySlots,
+        Optional<StandbyCluster> standbyCluster,
         PostgresSettings postgres,
         List<String> warnings) {
 
@@ -54,7 +55,6 @@ public record Settings(
 
     public Settings {
         ignoreSlots = List.copyOf(ignoreSlots);
-        unsupported = List.copyOf(unsupported);
         warnings = List.copyOf(warnings);
     }
 
@@ -62,17 +62,34 @@ public record Settings(
         return Duration.ofMillis(Math.max(1000, retryTimeout.toMillis() / 5));
     }
 
+    public Role leadersRole() {
+        return standbyCluster.isPresent() ? Role.STANDBY_LEADER : Role.PRIMARY;
+    }
+
+    /** Returns the role of a node whose PostgreSQL has the given role: the leader of a standby cluster has its own. */
+    public Role roleOf(Role postgres, boolean leads) {
+        return postgres == Role.REPLICA && leads && standbyCluster.isPresent() ? Role.STANDBY_LEADER : postgres;
+    }
+
     /**
-     * Returns the PostgreSQL settings with synchronous_standby_names derived from the /sync key. The parameter stays
-     * set after synchronous_mode is turned off, until that key is deleted.
+     * Returns the PostgreSQL settings for this node's place in the cluster. synchronous_standby_names is derived from
+     * the /sync key, and stays set after synchronous_mode is turned off, until that key is deleted.
      */
-    public PostgresSettings postgresIn(ClusterView cluster) {
+    public PostgresSettings postgresIn(ClusterView cluster, NodeView node) {
+        LogicalSlots slots = LogicalSlots.of(cluster, this);
+        boolean synchronizes = slots.areSynchronizedTo(cluster, node);
+        PostgresSettings own = postgres.with(new PostgresSettings.Replication(
+                standbyCluster,
+                standbyCluster.isPresent() && cluster.isLeader(node.name()),
+                synchronizes || slots.needFeedbackFrom(cluster, node),
+                synchronizes,
+                manageSynchronizedStandbySlots && useSlots));
         Optional<SyncView> key = cluster.activeSync();
         if (!sync.isOn() && key.isEmpty()) {
-            return postgres;
+            return own;
         }
         StandbyNames names = key.orElseGet(() -> SyncView.of(Map.of())).minimalStandbyNames(sync);
-        return postgres.with(new PostgresSettings.Synchronous(names, false, sync.strict(), key));
+        return own.with(new PostgresSettings.Synchronous(names, false, sync.strict(), key));
     }
 
     public boolean ignoresSlot(Slot slot) {
@@ -144,15 +161,15 @@ public record Settings(
                     ignoreSlots(),
                     Duration.ofSeconds(within(NumberKey.PRIMARY_RACE_BACKOFF)),
                     sync(),
-                    DynamicChecks.unsupported(config),
+                    FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS.in(document),
+                    StandbyCluster.of(config),
                     postgres(),
                     warnings);
         }
 
         private SyncSettings sync() {
             return new SyncSettings(
-                    // Synchronous mode is off in a standby cluster, because no transactions commit there.
-                    DynamicChecks.isStandbyCluster(config) ? SyncSettings.Mode.OFF : SyncSettings.Mode.of(config),
+                    SyncSettings.Mode.of(config),
                     FlagKey.SYNCHRONOUS_MODE_STRICT.in(document),
                     (int) within(NumberKey.SYNCHRONOUS_NODE_COUNT),
                     within(NumberKey.MAXIMUM_LAG_ON_SYNCNODE),
@@ -230,13 +247,6 @@ public record Settings(
             }
             return number;
         }
-    }
-
-    public static List<String> newlyUnsupported(DynamicConfig former, DynamicConfig present) {
-        List<String> before = DynamicChecks.unsupported(former);
-        return DynamicChecks.unsupported(present).stream()
-                .filter(mode -> !before.contains(mode))
-                .toList();
     }
 
     /** Returns the timeout for starting the primary: primary_start_timeout, or one minute if that is zero. */

@@ -63,6 +63,14 @@ public record StandbyNames(int count, NavigableSet<String> standbys, boolean any
         return standbys.contains("*") ? 0 : (int) Math.max(0, count - others);
     }
 
+    /** Returns the names of the standbys' replication slots, separated by commas. */
+    public String slotNames() {
+        return standbys.stream()
+                .filter(name -> !name.isEmpty() && !name.contains("/"))
+                .map(name -> new NodeName(name).slotName())
+                .collect(Collectors.joining(","));
+    }
+
     @Override
     public String toString() {
         if (isEmpty()) {

@@ -6,6 +6,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
 
 /** The /status key, which the leader writes. {@code fields} keeps the original order and includes unknown fields. */
 public record StatusView(Map<String, Object> fields) {
@@ -15,6 +17,21 @@ public record StatusView(Map<String, Object> fields) {
      * key, and records its own promotions in the /history key.
      */
     public static final String TIMELINE = "regent_timeline";
+
+    /**
+     * A pgregent-specific field that a standby leader writes. It holds the last timeline in the /history key, so that it
+     * lapses when a primary updates that key, even if that primary runs Patroni and leaves the field in place.
+     */
+    public static final String STANDBY_LEADER = "regent_standby_leader";
+
+    /** A pgregent-specific field for the names of the primary's failover slots. */
+    public static final String FAILOVER_SLOTS = "regent_failover_slots";
+
+    /** A pgregent-specific field for the catalog_xmin of the primary's physical slots, by slot name. */
+    public static final String CATALOG_XMIN = "regent_catalog_xmin";
+
+    /** The pgregent-specific fields that each leader replaces or removes when it publishes its state. */
+    public static final Set<String> LEADER_FIELDS = Set.of(STANDBY_LEADER, FAILOVER_SLOTS, CATALOG_XMIN);
 
     public StatusView {
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
@@ -42,9 +59,29 @@ public record StatusView(Map<String, Object> fields) {
         return slots;
     }
 
+    public Map<String, Object> leaderFields() {
+        Map<String, Object> own = new TreeMap<>(fields);
+        own.keySet().retainAll(LEADER_FIELDS);
+        return own;
+    }
+
     public List<String> retainSlots() {
+        return names("retain_slots");
+    }
+
+    public List<String> failoverSlots() {
+        return names(FAILOVER_SLOTS);
+    }
+
+    public Optional<Long> catalogXmin(String slot) {
+        return fields.get(CATALOG_XMIN) instanceof Map<?, ?> map
+                ? Optional.ofNullable(map.get(slot)).flatMap(xid -> Conversions.integer(xid, ""))
+                : Optional.empty();
+    }
+
+    private List<String> names(String field) {
         List<String> names = new ArrayList<>();
-        if (fields.get("retain_slots") instanceof List<?> list) {
+        if (fields.get(field) instanceof List<?> list) {
             list.stream().filter(String.class::isInstance).forEach(name -> names.add(name.toString()));
         }
         return names;

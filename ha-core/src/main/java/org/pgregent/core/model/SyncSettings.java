@@ -11,7 +11,11 @@ public record SyncSettings(Mode mode, boolean strict, int nodeCount, long maximu
         ON,
         QUORUM;
 
+        /** Returns the configured mode. It is off in a standby cluster, because no transactions commit there. */
         public static Mode of(DynamicConfig config) {
+            if (StandbyCluster.of(config).isPresent()) {
+                return OFF;
+            }
             String value = String.valueOf(config.document().get("synchronous_mode"));
             return value.equalsIgnoreCase("quorum")
                     ? QUORUM

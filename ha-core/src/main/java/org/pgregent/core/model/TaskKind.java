@@ -13,6 +13,7 @@ public enum TaskKind {
     ADMIT_CLIENTS("admitting clients"),
     TERMINATE_SENDERS("terminating replication connections"),
     RECORD_CAUGHT_UP("recording that the cloned standby has caught up"),
+    FETCH_SLOTS("copy_logical_slots"),
     STOP("stopping PostgreSQL"),
     PRE_PROMOTE("promote"),
     PROMOTE("promote"),
@@ -52,7 +53,7 @@ public enum TaskKind {
     /** Whether PostgreSQL keeps running in its current role during this task. */
     public boolean keepsPostgresRunning() {
         return switch (this) {
-            case CHECKPOINT, CHECK_DIVERGENCE, PROBE_UPSTREAM, FOLLOW, APPLY_CONFIGURATION -> true;
+            case CHECKPOINT, CHECK_DIVERGENCE, PROBE_UPSTREAM, FOLLOW, APPLY_CONFIGURATION, FETCH_SLOTS -> true;
             default -> isOfSynchronousMode();
         };
     }

@@ -3,6 +3,7 @@ package org.pgregent.core.port;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SlotPlan;
@@ -141,8 +142,23 @@ public interface Postgres {
     /** Removes the marker file with which {@link #cloneFrom} flags a standby that has not caught up yet. */
     void markCaughtUp() throws PostgresException;
 
-    /** Drops replication slots, then creates and advances physical ones. Failed changes wait for the next call. */
+    /**
+     * Drops replication slots, then creates and advances others. Failed changes wait for the next call. Logical slots
+     * are created and advanced in the background, because that waits for open transactions or decodes WAL.
+     */
     void syncSlots(SlotPlan plan, Duration timeout) throws PostgresException, InterruptedException;
+
+    /**
+     * Reads logical slots from the primary while this standby keeps running. Its next start as a standby loads them.
+     * Fails only if none of the slots can be copied.
+     */
+    void fetchSlots(PostgresSettings settings, Upstream primary, List<String> names, Duration timeout)
+            throws PostgresException, InterruptedException;
+
+    record ServerStatus(boolean primary, Lsn position) {}
+
+    /** Queries another server over a replication connection. Thread-safe. */
+    ServerStatus statusOf(Upstream other, Duration timeout) throws PostgresException;
 
     /** Sets the listener that is called promptly, on any thread, when any postmaster of this directory exits. */
     void onExit(Runnable listener);

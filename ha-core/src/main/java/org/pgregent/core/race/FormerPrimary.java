@@ -77,7 +77,7 @@ public final class FormerPrimary {
         return leaderlessFor(s).compareTo(Race.SOON.multipliedBy(2)) < 0 ? Duration.ofMillis(200) : Race.SOON;
     }
 
-    static Duration leaderlessFor(Situation s) {
+    public static Duration leaderlessFor(Situation s) {
         return s.now().since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()));
     }
 
@@ -86,7 +86,9 @@ public final class FormerPrimary {
      * writes until its lease would have expired, and its agent may no longer be running to report this.
      */
     static Optional<String> checkDcsDataLoss(Situation s) {
-        if (s.cluster().status().isPresent()) {
+        boolean isNewStandbyCluster =
+                s.inStandbyCluster() && s.memory().dcs().lastLeader().isEmpty();
+        if (s.cluster().status().isPresent() || isNewStandbyCluster) {
             return Optional.empty();
         }
         Optional<String> outside = checkOtherDcs(s);
@@ -105,7 +107,7 @@ public final class FormerPrimary {
      */
     public static Optional<String> checkOtherDcs(Situation s) {
         return s.cluster().members().stream()
-                .filter(MemberView::followsOutside)
+                .filter(m -> m.followsOutside() && !s.inStandbyCluster())
                 .findFirst()
                 .map(m -> "%s follows %s, which is running but is not a member in this DCS"
                         .formatted(m.name(), m.fields().get(MemberView.OUTSIDE)));

@@ -12,6 +12,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.Timeline;
 
 /**
@@ -25,11 +26,13 @@ public final class Race {
 
     /** Evaluates an automatic election: there is no leader, and no operator has named a candidate. */
     public static Verdict evaluate(Situation s) {
+        // A standby leader discards no WAL, so its election need not wait for a former leader's last WAL.
+        boolean promotes = !s.inStandbyCluster();
         return firstVerdict(
                 () -> lost(Eligibility.objection(me(s), s.cluster(), s.settings())),
                 () -> wait(FormerPrimary.checkDcsDataLoss(s), SOON),
-                () -> wait(FormerPrimary.mayComeBack(s), SOON),
-                () -> wait(FormerPrimary.stillSendsWal(s), SOON),
+                () -> wait(FormerPrimary.mayComeBack(s).filter(why -> promotes), SOON),
+                () -> wait(FormerPrimary.stillSendsWal(s).filter(why -> promotes), SOON),
                 () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(200)),
                 () -> wait(FormerPrimary.checkUnreachable(s), FormerPrimary.recheckDelay(s)),
                 () -> lostTo(reasonToYield(s, name -> false)),
@@ -212,13 +215,14 @@ public final class Race {
                 && theirPosition.equals(myPosition)
                 && peer.tags().failoverPriority() > s.node().tags().failoverPriority()
                 // Do not yield to the last leader's priority: it released the leader key and may fail again.
-                && !s.memory().dcs().lastLeader().equals(Optional.of(peer.name()));
-        return preferred
-                ? Optional.of("%s has equally tolerable WAL position and priority %d, while this node has priority %d"
-                        .formatted(
-                                peer.name(),
-                                peer.tags().failoverPriority(),
-                                s.node().tags().failoverPriority()))
-                : Optional.empty();
+                && !s.memory().dcs().lastLeader().equals(Optional.of(peer.name()))
+                // When a standby cluster is promoted, its standby leader becomes the primary whatever its priority.
+                && !(s.iLead() && s.cluster().lastLeaderWasStandby());
+        return preferred ? Optional.of(describePriority(s, peer.name(), peer.tags())) : Optional.empty();
+    }
+
+    public static String describePriority(Situation s, NodeName other, Tags tags) {
+        return "%s has equally tolerable WAL position and priority %d, while this node has priority %d"
+                .formatted(other, tags.failoverPriority(), s.node().tags().failoverPriority());
     }
 }

@@ -13,6 +13,7 @@ import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.core.race.FormerPrimary;
 
 /** The rules that bootstrap a new cluster or clone a new member, and that manage the initialize key. */
 final class Bootstrap {
@@ -122,7 +123,9 @@ final class Bootstrap {
                             "released leader key voluntarily as " + why));
         }
         if (ownsInitializeKey(s)) {
-            return s.start(new Action.InitDb(), "trying to bootstrap a new cluster");
+            return s.inStandbyCluster()
+                    ? cloneSource(s, "trying to bootstrap a new standby leader")
+                    : s.start(new Action.InitDb(), "trying to bootstrap a new cluster");
         }
         return s.anotherLeads()
                 ? cloneFromMember(s)
@@ -130,7 +133,7 @@ final class Bootstrap {
     }
 
     private static Optional<Decision> bootstrapCluster(Situation s) {
-        String waiting = "waiting for leader to bootstrap";
+        String waiting = "waiting for %s to bootstrap".formatted(s.inStandbyCluster() ? "standby_leader" : "leader");
         if (s.postgres().dataDir() == DataDir.INTERRUPTED) {
             return s.waitBecause(
                     waiting + s.postgres().error().map(t -> ": " + t).orElse(""));
@@ -144,11 +147,6 @@ final class Bootstrap {
         }
         if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
-        }
-        if (!s.settings().unsupported().isEmpty()) {
-            return s.waitBecause(
-                    "not bootstrapping: " + String.join(", ", s.settings().unsupported())
-                            + " in bootstrap.dcs is not supported by this version");
         }
         if (s.cluster().status().isPresent() || s.cluster().history().isPresent()) {
             return s.waitBecause(
@@ -188,18 +186,24 @@ final class Bootstrap {
                 new Action.ClaimInitialize(""), "trying to acquire the initialize key to bootstrap a new cluster");
     }
 
-    /** After one ttl without a leader, clones with a method that needs no source member, such as a restore. */
+    /** After one ttl without a leader, clones with a method that needs no member, such as a restore. */
     private static Optional<Decision> cloneWithoutLeader(Situation s) {
-        long leaderless = s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
-        boolean possible =
-                ReplicaMethod.of(s.settings().postgres().dynamic()).stream().anyMatch(ReplicaMethod::needsNoSource);
+        boolean possible = s.inStandbyCluster()
+                || ReplicaMethod.of(s.settings().postgres().dynamic()).stream().anyMatch(ReplicaMethod::needsNoSource);
         return possible
                         && s.cluster().systemId().isPresent()
-                        && s.now().since(leaderless).compareTo(s.settings().ttl()) > 0
+                        && FormerPrimary.leaderlessFor(s).compareTo(s.settings().ttl()) > 0
                         && !s.backingOff(TaskKind.CLONE)
-                ? s.start(
-                        new Action.Clone(Optional.empty(), "(without leader)"), "trying to bootstrap (without leader)")
+                ? cloneSource(s, "trying to bootstrap (without leader)")
                 : Optional.empty();
+    }
+
+    /** Clones the source of a standby cluster. Without one, only the methods marked no_leader can succeed. */
+    private static Optional<Decision> cloneSource(Situation s, String why) {
+        String from = s.source().map(source -> "from " + source.name()).orElse("(without leader)");
+        return s.backingOff(TaskKind.CLONE)
+                ? s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON)
+                : s.start(new Action.Clone(s.source(), from), why);
     }
 
     private static Optional<Decision> cloneFromMember(Situation s) {
@@ -245,6 +249,13 @@ final class Bootstrap {
                 || !s.hasData()
                 || !s.cluster().reachable()) {
             return Optional.empty();
+        }
+        if (ownsInitializeKey(s) && s.inStandbyCluster() && s.cluster().config().isEmpty()) {
+            // The clone contains the source's saved dynamic configuration. If a restarted agent fell back on that copy,
+            // it would promote this node.
+            return s.then(
+                    new Action.WriteConfig(Optional.empty()),
+                    "the source has been cloned: writing the dynamic configuration");
         }
         if (ownsInitializeKey(s)) {
             return s.postgres()

@@ -24,7 +24,7 @@ final class Election {
 
     /** Lets a running primary take the free leader key before any standby, because it has every acknowledged write. */
     static Optional<Decision> primaryWithoutLeader(Situation s) {
-        if (!s.isInLeadersRole() || s.busy()) {
+        if (!s.postgres().isPrimary() || s.busy()) {
             return Optional.empty();
         }
         if (s.behindTheClusterTimeline() || anotherClaimedSync(s)) {
@@ -73,11 +73,6 @@ final class Election {
     }
 
     private static Optional<Decision> checkPreconditions(Situation s) {
-        if (!s.settings().unsupported().isEmpty() && !s.memory().leader().ledBeforeUnsupportedMode()) {
-            return s.waitBecause(
-                    "not racing for leadership: %s in the dynamic configuration is not supported by this version"
-                            .formatted(String.join(", ", s.settings().unsupported())));
-        }
         boolean modeUnknown = s.cluster().syncMode() != SyncSettings.Mode.OFF
                 && s.cluster().activeSync().isPresent()
                 && s.sync().isEmpty();

@@ -1,7 +1,6 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -14,7 +13,6 @@ import org.pgregent.core.decide.FailsafeMemory;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailsafeMap;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
@@ -33,7 +31,7 @@ final class FailsafeLeader {
         FailsafeKeyMemory key = s.failsafe().key();
         // Do not change the /failsafe key while this primary relies on the members' promises not to promote instead of
         // its DCS lease. A newly listed member would have made no such promise.
-        boolean byLease = s.failsafe().outage().isEmpty() && (s.paused() || s.guardCovers());
+        boolean byLease = s.failsafe().outage().isEmpty() && (s.paused() || s.guardCovers() || !s.needsGuard());
         // Limit retries, so that a write that keeps failing does not starve the later rules.
         boolean justTried = key.triedNanos()
                 .map(at ->
@@ -139,7 +137,7 @@ final class FailsafeLeader {
         long now = s.now().monotonicNanos();
         FailsafeMap others = failsafe.key().members().without(s.me());
         return s.thenSleep(
-                new Action.SendFailsafeRequests(others, slots(s), now),
+                new Action.SendFailsafeRequests(others, SlotPlanner.positions(s, name -> true), now),
                 allAccepted(s)
                         ? CONTINUE_AS_LEADER
                         : "DCS is not accessible; failsafe mode: asking these members to accept this primary: "
@@ -168,15 +166,6 @@ final class FailsafeLeader {
                 .outage()
                 .filter(o -> o.right().exists() && o.missing().isEmpty())
                 .isPresent();
-    }
-
-    private static Map<String, Lsn> slots(Situation s) {
-        Map<String, Lsn> slots = new TreeMap<>();
-        s.postgres().slots().stream()
-                .filter(slot -> slot.physical() && !slot.temporary())
-                .forEach(slot -> slot.restartLsn().ifPresent(lsn -> slots.put(slot.name(), lsn)));
-        s.postgres().wal().written().ifPresent(lsn -> slots.put(s.me().slotName(), lsn));
-        return slots;
     }
 
     private static Memory remember(Situation s, FailsafeMemory next) {

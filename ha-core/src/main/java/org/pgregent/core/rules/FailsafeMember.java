@@ -2,15 +2,11 @@ package org.pgregent.core.rules;
 
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.race.Race;
 
@@ -69,22 +65,8 @@ final class FailsafeMember {
                 || s.node().failsafe().acceptances().size() != 1) {
             return Optional.empty();
         }
-        Map<String, Lsn> reported = s.node().failsafe().acceptances().get(0).slots();
-        Lsn replayed = s.postgres().wal().replayed().orElse(Lsn.ZERO);
-        TreeMap<String, Lsn> advance = new TreeMap<>();
-        for (PostgresView.Slot slot : s.postgres().slots()) {
-            Lsn onPrimary = reported.getOrDefault(slot.name(), Lsn.ZERO);
-            Lsn target = onPrimary.isAfter(replayed) ? replayed : onPrimary;
-            boolean idle = slot.physical()
-                    && !slot.active()
-                    && !slot.lost()
-                    && !s.settings().ignoresSlot(slot);
-            if (idle && slot.restartLsn().filter(target::isAfter).isPresent()) {
-                advance.put(slot.name(), target);
-            }
-        }
-        return advance.isEmpty()
-                ? Optional.empty()
-                : s.thenSleep(new Action.SyncSlots(new SlotPlan(List.of(), List.of(), advance)), why, s.memory());
+        SlotPlan plan = SlotPlanner.advanceTo(
+                s, s.node().failsafe().acceptances().get(0).slots());
+        return plan.isEmpty() ? Optional.empty() : s.thenSleep(new Action.SyncSlots(plan), why, s.memory());
     }
 }

@@ -76,7 +76,9 @@ final class Fencing {
         }
         return s.start(
                 new Action.StopPostgres(true),
-                "demoting self because I do not have the lock and I was a leader"
+                (s.inStandbyCluster()
+                                ? "cannot be a real primary in a standby cluster"
+                                : "demoting self because I do not have the lock and I was a leader")
                         + (s.duplicateNameLeads()
                                 ? ": the leader is another agent that also uses the name " + s.me()
                                 : ""),
@@ -141,27 +143,6 @@ final class Fencing {
                 "system ID mismatch, node " + s.me() + " belongs to a different cluster: " + ids);
     }
 
-    /**
-     * Gives up the leader key if the configuration enables a feature that this version lacks, as ignoring it could lose
-     * data. A primary that already led when the feature was enabled continues, as no client has relied on it yet.
-     */
-    static Optional<Decision> unsupportedMode(Situation s) {
-        if (s.settings().unsupported().isEmpty()
-                || !s.iLead()
-                || s.memory().leader().ledBeforeUnsupportedMode()) {
-            return Optional.empty();
-        }
-        String why =
-                "%s in the dynamic configuration is not supported by this version, so this node cannot be the leader"
-                        .formatted(String.join(", ", s.settings().unsupported()));
-        if (!s.postgres().isStopped() && s.node().mayBeWritable()) {
-            return s.node().isRunning(TaskKind.STOP)
-                    ? Optional.empty()
-                    : s.start(stopHarderAfterFailure(s), "demoting self: " + why + s.lastFailure(TaskKind.STOP));
-        }
-        return s.busy() ? Optional.empty() : s.then(new Action.ReleaseLeadership(lastPosition(s)), why);
-    }
-
     /** Returns a fast shutdown, or an immediate one if the last stop failed, say on a hanging archive_command. */
     static Action.StopPostgres stopHarderAfterFailure(Situation s) {
         return new Action.StopPostgres(s.memory().failure(TaskKind.STOP).isPresent());
@@ -186,13 +167,14 @@ final class Fencing {
                     "there is no data directory, but an earlier agent process armed the guard: waiting for the guard's deadline to pass",
                     Duration.ofSeconds(1));
         }
-        boolean leads = s.leaseHasTime() && (s.iLead() || s.iLedBeforeTheOutage());
+        boolean leads = s.needsGuard() && s.leaseHasTime() && (s.iLead() || s.iLedBeforeTheOutage());
         if (leads || s.node().mayBeWritable() || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
         }
         return s.then(
                 new Action.DisarmGuard(),
-                "this node is not the leader and PostgreSQL does not accept writes: disarming the guard");
+                (s.inStandbyCluster() ? "this is a standby cluster" : "this node is not the leader")
+                        + " and PostgreSQL does not accept writes: disarming the guard");
     }
 
     private static boolean deadlinePassed(Situation s) {
@@ -200,8 +182,8 @@ final class Fencing {
     }
 
     static Optional<Decision> guardLost(Situation s) {
-        boolean leads =
-                s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists();
+        boolean leads = s.needsGuard()
+                && (s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists());
         if (leads && s.node().guard().watchdogFailed()) {
             return RequiredWatchdog.stepDown(s);
         }

@@ -7,7 +7,8 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.HistoryEntry;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskKind;
@@ -16,6 +17,8 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.FormerPrimary;
+import org.pgregent.core.race.Race;
 
 /** The rules that keep a standby streaming from the leader. */
 final class Following {
@@ -24,7 +27,14 @@ final class Following {
 
     static Optional<Decision> wrongUpstream(Situation s) {
         boolean standby = s.postgres().isReplica() || s.postgres().isStartingStandby();
-        return standby && s.anotherLeads() ? follow(s, s.wantedUpstream()) : Optional.empty();
+        // Wait one loop_wait for an election before following the source, where only one node can use the slot.
+        boolean toSource = s.inStandbyCluster()
+                && (s.iLead()
+                        || !s.paused()
+                                && FormerPrimary.leaderlessFor(s)
+                                                .compareTo(s.settings().loopWait())
+                                        > 0);
+        return standby && (s.anotherLeads() || toSource) ? follow(s, s.wantedUpstream()) : Optional.empty();
     }
 
     /**
@@ -60,11 +70,9 @@ final class Following {
     }
 
     private static Optional<Decision> follow(Situation s, Optional<Upstream> wanted) {
-        boolean known = wanted.isPresent() || s.node().tags().noStream();
-        boolean alreadyFollowing = wanted.map(w -> s.postgres()
-                        .upstream()
-                        .map(u -> u.host().equals(w.host()) && u.port() == w.port())
-                        .orElse(false))
+        boolean known = wanted.isPresent() || s.node().tags().noStream() || s.followsSource();
+        boolean alreadyFollowing = wanted.map(
+                        w -> s.postgres().upstream().map(w::hasAddressOf).orElse(false))
                 .orElse(s.postgres().upstream().isEmpty());
         // Keep the old upstream while replay is paused: before PostgreSQL 13, the restart would resume replay.
         boolean wouldResume =
@@ -74,8 +82,26 @@ final class Following {
         }
         return s.start(
                 new Action.Follow(wanted),
-                "changing primary_conninfo: following "
-                        + wanted.map(u -> u.name().value()).orElse("no node") + s.lastFailure(TaskKind.FOLLOW));
+                (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
+                        + "changing primary_conninfo: following "
+                        + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s)
+                        + s.lastFailure(TaskKind.FOLLOW));
+    }
+
+    /** Names the priority of a new leader that took the leader key before this standby had evaluated the election. */
+    private static String describeLostElection(Situation s) {
+        Optional<Lsn> switchPoint = s.cluster().history().stream()
+                .flatMap(history -> history.value().stream())
+                .map(HistoryEntry::switchPoint)
+                .reduce((earlier, later) -> later);
+        return s.leaderMember()
+                .filter(leader -> !s.node().tags().noFailover()
+                        && leader.tags().failoverPriority() > s.node().tags().failoverPriority())
+                .filter(leader -> s.postgres().wal().position().isPresent()
+                        && List.of(leader.position(), switchPoint)
+                                .contains(s.postgres().wal().position()))
+                .map(leader -> "; " + Race.describePriority(s, leader.name(), leader.tags()))
+                .orElse("");
     }
 
     /**
@@ -88,7 +114,7 @@ final class Following {
             return Optional.empty();
         }
         Optional<Decision> follow = upstreamWhileStarting(s);
-        if (follow.isPresent() || !s.leaderIsUp() || s.paused()) {
+        if (follow.isPresent() || !canCompare(s) || s.paused()) {
             return follow;
         }
         Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
@@ -104,7 +130,7 @@ final class Following {
     }
 
     static Optional<Decision> upstreamWhileStarting(Situation s) {
-        return s.nobodyLeads() ? followMostAdvancedMember(s) : wrongUpstream(s);
+        return s.nobodyLeads() && !s.inStandbyCluster() ? followMostAdvancedMember(s) : wrongUpstream(s);
     }
 
     /**
@@ -112,7 +138,7 @@ final class Following {
      * leader never received. In maintenance mode no comparison is started, but a known divergence is repaired.
      */
     static Optional<Decision> notStreaming(Situation s) {
-        if (!s.postgres().isReplica() || s.postgres().isStreaming() || !s.leaderIsUp() || isPausedByOperator(s)) {
+        if (!s.postgres().isReplica() || s.postgres().isStreaming() || !canCompare(s) || isPausedByOperator(s)) {
             return Optional.empty();
         }
         Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
@@ -123,6 +149,10 @@ final class Following {
             return Optional.empty();
         }
         return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
+    }
+
+    private static boolean canCompare(Situation s) {
+        return s.leaderIsUp() || s.followsSource() && s.source().isPresent();
     }
 
     /** If an operator paused replay, say to rescue a dropped table, the agent must not restart the standby. */
@@ -141,11 +171,14 @@ final class Following {
         if (!stalled
                 || !s.postgres().isReplica()
                 || s.postgres().isStreaming()
-                || !s.leaderIsUp()
-                || s.node().tags().noStream()) {
+                || !canCompare(s)
+                || s.wantedUpstream().isEmpty()) {
             return Optional.empty();
         }
-        return Optional.of(isPausedByOperator(s) ? Remedies.REPLAY_PAUSED : Remedies.NOT_STREAMING);
+        return Optional.of(
+                isPausedByOperator(s)
+                        ? Remedies.REPLAY_PAUSED
+                        : s.followsSource() ? Remedies.SOURCE : Remedies.NOT_STREAMING);
     }
 
     static Optional<RecoveryMemory.DivergenceResult> lastComparison(Situation s) {
@@ -164,8 +197,7 @@ final class Following {
     }
 
     private static Optional<Decision> compareTimelines(Situation s) {
-        return s.leaderMember()
-                .flatMap(MemberView::asUpstream)
+        return s.rewindSource()
                 .filter(leader -> !s.backingOff(TaskKind.CHECK_DIVERGENCE))
                 .flatMap(leader -> s.start(
                         new Action.CheckDivergence(leader),

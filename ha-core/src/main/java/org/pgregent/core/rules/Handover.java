@@ -2,6 +2,7 @@ package org.pgregent.core.rules;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -90,7 +91,9 @@ final class Handover {
         Optional<NodeName> ready =
                 eligible.stream().filter(name -> Successor.streams(s, name)).findFirst();
         if (ready.isPresent() && eligible.size() > quorum) {
-            return runNextStep(s, request, ready.get());
+            return s.inStandbyCluster()
+                    ? StandbyLeader.handOver(s, request, ready.get())
+                    : preferReadySlots(s, request, eligible).or(() -> runNextStep(s, request, ready.get()));
         }
         String why = quorum > 0 && eligible.size() <= quorum
                 ? "Quorum requirement %d can not be reached".formatted(quorum)
@@ -109,6 +112,31 @@ final class Handover {
         return Successor.wereJustQueried(s)
                 ? s.thenSoon(request.description() + ": waiting, because " + why, s.memory(), SOON)
                 : queryMembers(s, request, candidates, s.memory());
+    }
+
+    /** Names a candidate whose logical slots are ready, if the request names none and the others' slots are not. */
+    private static Optional<Decision> preferReadySlots(Situation s, FailoverRequest request, List<NodeName> eligible) {
+        List<MemberView> withSlots = eligible.stream()
+                .flatMap(name -> s.cluster().member(name).stream())
+                .filter(member -> s.logicalSlots().notReadyOn(member).isEmpty())
+                .toList();
+        if (request.candidate().isPresent()
+                || withSlots.size() == eligible.size()
+                || s.memory().handover().progress().isPresent()) {
+            return Optional.empty();
+        }
+        return withSlots.stream()
+                .filter(member -> Successor.streams(s, member.name()))
+                .max(Comparator.comparing(member -> member.tags().failoverPriority()))
+                .flatMap(member -> s.then(
+                        new Action.RewriteFailover(
+                                new FailoverRequest(
+                                        request.leader(),
+                                        Optional.of(member.name().value()),
+                                        Optional.empty()),
+                                s.request().orElseThrow().version()),
+                        "%s: choosing %s, because its logical slots are ready"
+                                .formatted(request.description(), member.name())));
     }
 
     /** Whether to keep waiting for a candidate. The switchover request starts the timer; the CHECKPOINT resets it. */
@@ -176,20 +204,7 @@ final class Handover {
         if (s.paused() && request.candidate().isEmpty()) {
             return Optional.of(operation + ": is possible only to a specific candidate in a paused state");
         }
-        return checkUnsupportedMode(s, request);
-    }
-
-    /** Refuses a switchover or failover in a mode that only Patroni supports, unless a candidate runs Patroni. */
-    private static Optional<String> checkUnsupportedMode(Situation s, FailoverRequest request) {
-        List<String> modes = s.settings().unsupported();
-        boolean hasPatroniCandidate = s.cluster().members().stream()
-                .filter(m -> !m.name().equals(s.me()) && !m.runsPgregent())
-                .anyMatch(m -> request.candidate().isEmpty() || request.names(m.name()));
-        return modes.isEmpty() || hasPatroniCandidate
-                ? Optional.empty()
-                : Optional.of(
-                        "%s: no member can become the leader, because this version does not support %s in the dynamic configuration"
-                                .formatted(request.description(), String.join(", ", modes)));
+        return Optional.empty();
     }
 
     static String notPossible(FailoverRequest request, String why) {
@@ -378,6 +393,12 @@ final class Handover {
                 s.request().map(r -> r.version().equals(version)).orElse(false);
         if (stillRequested) {
             return s.then(new Action.ClearFailover(version), why, next);
+        }
+        if (s.inStandbyCluster()) {
+            return s.then(
+                    new Action.Wait(),
+                    why + ": the cluster has become a standby cluster",
+                    next.with(next.handover().cancelled()));
         }
         int failed = s.memory()
                 .failure(TaskKind.START_PRIMARY)

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SortedSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Action.HistoryUpdate;
@@ -58,8 +59,8 @@ final class LeaderKey {
     static Optional<Decision> ttlChanged(Situation s) {
         if (!s.iLead()
                 || !s.lease().outdated()
-                || !s.postgres().isPrimary()
-                || !s.guardCovers()
+                || !s.isInLeadersRole()
+                || s.needsGuard() && !s.guardCovers()
                 || s.failsafe().outage().isPresent()
                 || s.dueRequest().isPresent()) {
             return Optional.empty();
@@ -87,7 +88,9 @@ final class LeaderKey {
                 .map(kept -> s.now().isAtOrAfter(kept + s.longestSleep().toNanos()))
                 .orElse(true);
         Optional<HistoryUpdate> history = history(s);
-        boolean arm = (!s.paused() || s.guardedInPause()) && s.node().guard().alive();
+        boolean arm = (!s.paused() || s.guardedInPause())
+                && s.needsGuard()
+                && s.node().guard().alive();
         boolean armed = !arm || s.guardCovers();
         // If HA cycles are slow, for example because PostgreSQL hangs, a renewal is due in every cycle and would starve
         // the other rules. So skip it if the previous cycle renewed the lease.
@@ -120,15 +123,17 @@ final class LeaderKey {
                     + s.node().runningTask().orElseThrow().kind().description();
         }
         return s.isInLeadersRole()
-                ? "no action. I am (%s), the leader with the lock".formatted(s.me())
-                : "updated leader lock while PostgreSQL is not known to be primary";
+                ? Housekeeping.describe(s)
+                : "updated leader lock while PostgreSQL is not known to be "
+                        + (s.inStandbyCluster() ? "a standby" : "primary");
     }
 
     private static Optional<StatusUpdate> status(Situation s) {
         if (!s.isInLeadersRole()) {
             return Optional.empty();
         }
-        Optional<Lsn> optime = s.postgres().wal().written();
+        Optional<Lsn> optime = s.postgres().wal().position();
+        Map<String, Object> own = new TreeMap<>();
         Map<String, Lsn> slots = new LinkedHashMap<>();
         SortedSet<String> retain = new TreeSet<>();
         if (s.postgres().rejectsAgent()) {
@@ -136,6 +141,7 @@ final class LeaderKey {
             s.cluster().status().map(Versioned::value).ifPresent(last -> {
                 slots.putAll(last.slots());
                 retain.addAll(last.retainSlots());
+                own.putAll(last.leaderFields());
             });
         } else if (s.settings().useSlots()) {
             SortedSet<String> permanent = s.settings().permanentSlots().physical();
@@ -146,15 +152,14 @@ final class LeaderKey {
                 published.add(s.me().slotName());
                 retain.removeAll(permanent);
             }
-            s.postgres().slots().stream()
-                    .filter(slot -> slot.physical() && published.contains(slot.name()))
-                    .forEach(slot -> slot.restartLsn().ifPresent(lsn -> slots.put(slot.name(), lsn)));
-            // The leader has no slot for itself, so publish its WAL position for the slot that standbys keep for it.
-            optime.filter(lsn -> published.contains(s.me().slotName()))
-                    .ifPresent(lsn -> slots.put(s.me().slotName(), lsn));
+            slots.putAll(SlotPlanner.positions(s, name -> published.contains(name)));
+            own.putAll(SlotPlanner.logicalSlotFields(s));
         }
+        own.compute(
+                StatusView.STANDBY_LEADER,
+                (field, last) -> s.inStandbyCluster() ? s.cluster().standbyLeaderField() : null);
         StatusUpdate update = new StatusUpdate(
-                optime, slots, List.copyOf(retain), s.cluster().status().map(Versioned::version));
+                optime, slots, List.copyOf(retain), own, s.cluster().status().map(Versioned::version));
         return isPublished(s, update) ? Optional.empty() : Optional.of(update);
     }
 
@@ -162,6 +167,7 @@ final class LeaderKey {
         Optional<StatusView> now = s.cluster().status().map(Versioned::value);
         return now.isPresent()
                 && now.get().optime().equals(update.optime())
+                && now.get().leaderFields().equals(update.leaderFields())
                 && now.get().slots().equals(update.slots())
                 && now.get().retainSlots().equals(update.retainSlots());
     }

@@ -1,6 +1,7 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
@@ -20,7 +21,7 @@ final class Promotion {
     private Promotion() {}
 
     static Optional<Decision> promote(Situation s) {
-        if (!s.postgres().isReplica()) {
+        if (!s.postgres().isReplica() || s.isInLeadersRole()) {
             return Optional.empty();
         }
         boolean failed = s.memory().failure(TaskKind.PROMOTE).isPresent();
@@ -82,10 +83,18 @@ final class Promotion {
         String behind = last.flatMap(l -> s.postgres().wal().position().map(mine -> mine.behind(l)))
                 .map(bytes -> ", %d bytes behind the last known position of the former leader".formatted(bytes))
                 .orElse("");
+        List<String> unsafe = s.logicalSlots().names().stream()
+                .filter(slot -> !s.memory().slots().ready().contains(slot))
+                .toList();
         return s.start(
-                new Action.Promote(last, s.memory().promotion().nextTimeline().orElseThrow()),
-                "promoted self to leader by acquiring session lock" + behind,
-                s.memory().with(s.memory().promotion().checked(ElectionRecheck.promotionCheck(s))));
+                        new Action.Promote(
+                                last, s.memory().promotion().nextTimeline().orElseThrow()),
+                        "promoted self to leader by acquiring session lock" + behind,
+                        s.memory().with(s.memory().promotion().checked(ElectionRecheck.promotionCheck(s))))
+                .map(decision -> unsafe.isEmpty()
+                        ? decision
+                        : decision.withWarning(
+                                "Logical replication slots that might be unsafe to use after promote: " + unsafe));
     }
 
     /**
@@ -186,7 +195,7 @@ final class Promotion {
                     new Action.WriteConfig(s.cluster().config().map(Versioned::version)),
                     "the config key is missing: writing the dynamic configuration");
         }
-        return checkpoint(s);
+        return s.postgres().isPrimary() ? checkpoint(s) : Optional.empty();
     }
 
     /** Runs a checkpoint after the promotion, because pg_rewind reads the timeline from the last checkpoint. */

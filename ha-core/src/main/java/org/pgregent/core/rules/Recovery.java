@@ -7,7 +7,6 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
@@ -83,12 +82,17 @@ final class Recovery {
     }
 
     static Optional<Decision> rejoin(Situation s) {
-        if (!s.postgres().isStopped() || !s.hasData() || !s.anotherLeads()) {
-            return Optional.empty();
-        }
-        Optional<Upstream> leader = s.leaderMember().flatMap(m -> m.asUpstream());
+        boolean hasUpstream = s.anotherLeads() || s.nobodyLeads() && s.source().isPresent();
+        return s.postgres().isStopped() && s.hasData() && hasUpstream ? startAsStandby(s) : Optional.empty();
+    }
+
+    /** Starts PostgreSQL as a standby of the leader or of the source. If its WAL has diverged, it is rewound first. */
+    static Optional<Decision> startAsStandby(Situation s) {
+        Optional<Upstream> leader = s.rewindSource();
         if (leader.isEmpty() || s.comparedLeader().isEmpty()) {
-            return s.waitBecause("waiting for the leader to publish its connection address", Duration.ofSeconds(1));
+            return s.followsSource()
+                    ? startFollowing(s)
+                    : s.waitBecause("waiting for the leader to publish its connection address", Duration.ofSeconds(1));
         }
         Optional<Divergence> verdict = Following.lastComparison(s).map(RecoveryMemory.DivergenceResult::divergence);
         Control control = s.postgres().control().orElse(null);
@@ -103,7 +107,14 @@ final class Recovery {
                     .map(decision -> decision.withRemedy(Remedies.DIVERGED));
         }
         boolean needsComparison = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
-        if (!needsComparison || verdict.equals(Optional.of(Divergence.NONE))) {
+        // The source of a standby cluster may be down for good, so start without a comparison if none is possible.
+        boolean cannotCompare = s.inStandbyCluster()
+                && (s.backingOff(TaskKind.CHECK_DIVERGENCE)
+                        || s.node()
+                                .task()
+                                .filter(last -> last.kind() == TaskKind.CHECK_DIVERGENCE)
+                                .isPresent());
+        if (!needsComparison || cannotCompare || verdict.equals(Optional.of(Divergence.NONE))) {
             return startFollowing(s);
         }
         return compareFirst(s, leader.get());
@@ -114,7 +125,7 @@ final class Recovery {
      * needs a running standby, but one that failed to start or is known to have diverged is compared while stopped.
      */
     private static boolean mayHaveDiverged(Situation s, Control control) {
-        if (s.memory().failure(TaskKind.CHECK_DIVERGENCE).isPresent()) {
+        if (s.memory().failure(TaskKind.CHECK_DIVERGENCE).isPresent() && !s.inStandbyCluster()) {
             return false;
         }
         if (control.state().equals("shut down") && s.postgres().standbySignal()) {
@@ -146,7 +157,10 @@ final class Recovery {
                         Duration.ofSeconds(1))
                 : s.start(
                         new Action.StartReplica(s.wantedUpstream()),
-                        "starting as a secondary" + s.lastFailure(TaskKind.START_REPLICA));
+                        (s.iLead()
+                                        ? "starting as a standby leader because i had the session lock"
+                                        : "starting as a secondary")
+                                + s.lastFailure(TaskKind.START_REPLICA));
     }
 
     /**
@@ -154,7 +168,7 @@ final class Recovery {
      * is not recovered first, because crash recovery writes a checkpoint and would itself cause a divergence.
      */
     private static Optional<Decision> compareFirst(Situation s, Upstream leader) {
-        if (!s.leaderIsUp()) {
+        if (!s.leaderIsUp() && !s.inStandbyCluster()) {
             return s.waitBecause(
                     "waiting for leader %s to be up before comparing timelines".formatted(leader.name()),
                     Duration.ofSeconds(1));
@@ -193,8 +207,9 @@ final class Recovery {
                                     .formatted(diverged, cause)
                             + " data directory in the dynamic configuration");
         }
-        if (!s.leaderIsUp()
-                || !s.leaderMember().map(m -> m.checkpointedAfterPromotion()).orElse(false)) {
+        // The source of a standby cluster has no member key; the rewind task itself waits for its checkpoint.
+        boolean checkpointed = s.leaderIsUp() && s.leaderMember().orElseThrow().checkpointedAfterPromotion();
+        if (!checkpointed && !s.inStandbyCluster()) {
             return s.waitBecause(
                     "Waiting for checkpoint on %s before rewind".formatted(leader.name()), Duration.ofSeconds(1));
         }
@@ -213,7 +228,7 @@ final class Recovery {
      * pg_rewind cannot repair that, so the node is reinitialized if that is allowed, and otherwise stays stopped.
      */
     private static Optional<Decision> handleDuplicateTimeline(Situation s, Control control) {
-        Optional<Upstream> leader = s.leaderMember().flatMap(MemberView::asUpstream);
+        Optional<Upstream> leader = s.rewindSource();
         if (s.backingOff(TaskKind.REMOVE_DATA)) {
             return s.waitBecause(
                     describeDuplicateTimeline(control) + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));

@@ -77,13 +77,15 @@ final class Registration {
         // The delay, in units of ttl/2, is shortest for known members, so that they write the initialize key first.
         int halfTtls = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
         Duration delay = s.settings().ttl().multipliedBy(halfTtls).dividedBy(2);
+        // An existing standby may found a standby cluster, because that promotes nothing.
+        boolean foundsStandbyCluster = s.inStandbyCluster() && !belongs;
         // A running primary registers without delay, because it may have WAL that the other nodes lack.
-        if (!s.postgres().isPrimary() && !upgraded && leaderless.compareTo(delay) <= 0) {
+        if (!s.postgres().isPrimary() && !upgraded && !foundsStandbyCluster && leaderless.compareTo(delay) <= 0) {
             return s.waitBecause("No initialize key in DCS; waiting for the primary to register", SOON);
         }
         boolean mistyped =
                 s.postgres().isStopped() && s.node().membership().elsewhere().equals(Optional.of(id));
-        if (!belongs && (!wasPrimary || mistyped)) {
+        if (!belongs && !foundsStandbyCluster && (!wasPrimary || mistyped)) {
             return exitAsNonMember(s);
         }
         if (upgraded
@@ -128,7 +130,7 @@ final class Registration {
             return s.waitBecause("No initialize key in DCS, and " + otherDcs.get(), SOON);
         }
         Optional<Upstream> upstream = s.postgres().upstream();
-        if (upstream.filter(s.cluster()::isMember).isPresent()) {
+        if (s.inStandbyCluster() || upstream.filter(s.cluster()::isMember).isPresent()) {
             return Optional.empty();
         }
         String where = upstream.map(u -> u.host() + ":" + u.port()).orElse("its primary");

@@ -30,6 +30,9 @@ final class Remedies {
     static final String NOT_STREAMING = "This standby does not stream from the leader. " + SERVER_LOG
             + " If the WAL that it needs has been removed, replace this node's data with 'regentctl reinit'.";
 
+    static final String SOURCE = "This node does not stream from the source of the standby cluster. " + SERVER_LOG
+            + " Check standby_cluster.host, port and primary_slot_name, and the source's pg_hba.conf. If the source is lost, run 'regentctl promote-cluster'.";
+
     static final String REPLAY_PAUSED =
             "This standby does not stream, because its replay was paused. When you are done, run SELECT pg_wal_replay_resume() on it.";
 

@@ -39,7 +39,7 @@ final class RestartAsLeader {
         boolean unreadable =
                 s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
         boolean timedOut = limit.isZero() || down.compareTo(limit) > 0 || unreadable;
-        if (!timedOut && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
+        if (!timedOut && !s.inStandbyCluster() && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
             return retryPromotion(s);
         }
         Optional<TaskKind> failed = Stream.of(
@@ -49,7 +49,8 @@ final class RestartAsLeader {
                 // A failed promotion is no reason to step down if PostgreSQL became primary and may have commits.
                 .filter(kind -> kind != TaskKind.PROMOTE || !wasPrimary(s))
                 .findFirst();
-        if (failed.isEmpty() && !timedOut) {
+        // In a standby cluster, a former primary is down because it was demoted, which is no reason for a failover.
+        if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s))) {
             return startAgain(s);
         }
         return Successor.ifSuccessorExists(
@@ -201,6 +202,9 @@ final class RestartAsLeader {
         Control control = s.postgres().control().orElse(null);
         if (control == null) {
             return Recovery.waitForControlFile(s);
+        }
+        if (s.inStandbyCluster()) {
+            return Recovery.startAsStandby(s);
         }
         boolean asPrimary = control.wasPrimary() && !s.postgres().standbySignal();
         if (asPrimary && s.anotherBeganThePresentTimeline() && isOnOlderTimeline(s, control)) {

@@ -71,7 +71,7 @@ final class Restarts {
         if (underWay.flatMap(Restarting::requestId).equals(Optional.of(requestId))) {
             return Optional.empty();
         }
-        if (request.mismatch(s.postgres()).isPresent()) {
+        if (request.mismatch(s.postgres(), s.role()).isPresent()) {
             return Optional.of("restart conditions are not satisfied");
         }
         return underWay.isPresent()
@@ -148,9 +148,14 @@ final class Restarts {
         return Optional.empty();
     }
 
+    /** Begins a restart that no request waits for. A synchronous standby first leaves the /sync key. */
+    static Optional<Decision> beginUnrequested(Situation s) {
+        return begin(s, new Restarting(Optional.empty(), Optional.empty(), false));
+    }
+
     private static Optional<Decision> begin(Situation s, Restarting restart) {
-        boolean beingPromoted =
-                s.iLead() && s.postgres().isReplica() || s.node().promotionRequested();
+        boolean beingPromoted = s.iLead() && s.postgres().isReplica() && !s.isInLeadersRole()
+                || s.node().promotionRequested();
         if ((beingPromoted || isNeededInElection(s)) && !s.paused()) {
             return Optional.empty();
         }
@@ -190,8 +195,8 @@ final class Restarts {
     }
 
     private static Optional<Upstream> upstream(Situation s) {
-        return s.node().tags().noStream()
-                ? Optional.empty()
+        return s.node().tags().noStream() || s.followsSource()
+                ? s.wantedUpstream()
                 : s.wantedUpstream().or(() -> s.postgres().upstream());
     }
 
@@ -222,7 +227,7 @@ final class Restarts {
                 .with(new RestartMemory(Optional.empty(), s.memory().restart().planned()));
         return restart.requestId().isPresent()
                 ? reply(s, restart.requestId().get(), done, text, next)
-                : s.then(new Action.Wait(), "scheduled restart: " + text, next);
+                : s.then(new Action.Wait(), "restart: " + text, next);
     }
 
     /**
@@ -239,10 +244,11 @@ final class Restarts {
         if (lowSettings.isEmpty() || !mayRestart) {
             return Optional.empty();
         }
-        Memory next = s.iLead()
+        boolean awaitsPromotion = s.iLead() && !s.isInLeadersRole();
+        Memory next = awaitsPromotion
                 ? s.memory().with(s.memory().promotion().checked(ElectionRecheck.promotionCheck(s)))
                 : s.memory();
-        Optional<Decision> lost = s.iLead() ? ElectionRecheck.releaseUnlessStillWinner(s) : Optional.empty();
+        Optional<Decision> lost = awaitsPromotion ? ElectionRecheck.releaseUnlessStillWinner(s) : Optional.empty();
         return lost.or(() -> s.start(
                 new Action.RestartReplica(upstream(s), Optional.empty()),
                 "restarting as a secondary, because replay has paused on parameters that are lower than on the primary: "
@@ -281,7 +287,7 @@ final class Restarts {
     }
 
     private static Optional<Decision> due(Situation s, RestartPlan plan) {
-        Optional<String> mismatch = plan.request().mismatch(s.postgres());
+        Optional<String> mismatch = plan.request().mismatch(s.postgres(), s.role());
         if (mismatch.isPresent()) {
             return cancelScheduled(s, "not proceeding with the restart: " + mismatch.get());
         }

@@ -52,10 +52,6 @@ public final class RuleBook {
                     always -> true,
                     rule("the data directory belongs to another cluster: refuse to use it", Fencing::foreignSystemId),
                     rule(
-                                    "the configuration enables a mode that this version does not support: step down",
-                                    Fencing::unsupportedMode)
-                            .notInPause(),
-                    rule(
                             "disarm the guard in maintenance mode, and when PostgreSQL cannot accept writes",
                             Fencing::disarmGuard),
                     rule("send the lease deadline to a guard that was started during a DCS outage", Fencing::rearmGuard)
@@ -82,6 +78,13 @@ public final class RuleBook {
                             "the agent is shutting down: stop PostgreSQL, then release the leader key",
                             Shutdown::requested),
                     rule("the leader key is released once another member has all WAL", Handover::afterShutdown)),
+            ruleGroup(
+                    "A cluster becomes a standby cluster",
+                    Situation::inStandbyCluster,
+                    rule(
+                                    "the primary shuts down, keeping the leader key, to start again as standby leader",
+                                    StandbyLeader::demotePrimary)
+                            .notInPause()),
             ruleGroup(
                     "Synchronous replication (while PostgreSQL is up and no task other than a checkpoint is running)",
                     SyncLeader::mayRun,
@@ -175,12 +178,21 @@ public final class RuleBook {
                                     FailsafeMember::preventPromotion)
                             .withRemedy(Remedies.FAILSAFE)),
             ruleGroup(
+                    "A standby cluster without another leader",
+                    Situation::followsSource,
+                    rule(
+                            "the standby leader follows the source; without a leader, every member does",
+                            Following::wrongUpstream),
+                    rule(
+                            "a standby that finds a later timeline of the source compares its own with it",
+                            Following::notStreaming)),
+            ruleGroup(
                     "This node is the leader",
                     Situation::iLead,
                     rule("a standby that holds the leader key is promoted", Promotion::promote)
                             .withRemedy(Remedies.PROMOTION),
                     rule(
-                            "a new primary writes missing initialize and config keys to the DCS, and runs a checkpoint",
+                            "a new leader writes missing initialize and config keys to the DCS, and a new primary runs a checkpoint",
                             Promotion::writeMissingKeys),
                     rule(
                             "a switchover or failover was requested: check the candidates and stop the primary",
@@ -210,11 +222,15 @@ public final class RuleBook {
             ruleGroup(
                     "Housekeeping",
                     always -> true,
-                    // These three rules precede syncSlots, which on a busy standby would win every HA cycle.
+                    // These four rules precede syncSlots, which on a busy standby would win every HA cycle.
                     rule("a scheduled restart is due", Restarts::planned),
                     rule("ttl was changed: the leader gets a new lease", LeaderKey::ttlChanged)
                             .notInPause(),
                     rule("a changed configuration is applied", Housekeeping::applyConfiguration),
+                    rule(
+                                    "a standby copies missing logical slots from the primary, and restarts to load them",
+                                    Housekeeping::copySlots)
+                            .notInPause(),
                     rule("replication slots are created, advanced and dropped", Housekeeping::syncSlots),
                     rule("wait until a scheduled switchover is due", Handover::awaitScheduled),
                     rule("strict mode: the primary reports which standby it is waiting for", SyncLeader::withoutStandby)

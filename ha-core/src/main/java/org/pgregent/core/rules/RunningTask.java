@@ -36,6 +36,12 @@ final class RunningTask {
                     new Action.CancelTask(),
                     "another node is the leader: canceling crash recovery before it writes a checkpoint");
         }
+        if (task.kind() == TaskKind.FETCH_SLOTS && (s.nobodyLeads() || s.iLead())) {
+            return s.thenSleep(
+                    new Action.CancelTask(),
+                    "the primary is gone: canceling the copy of its logical slots",
+                    s.memory());
+        }
         boolean awaitsStandby = (task.kind() == TaskKind.START_REPLICA || task.kind() == TaskKind.RESTART_REPLICA)
                 && s.postgres().isStartingStandby();
         // A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup.

@@ -112,7 +112,7 @@ final class Shutdown {
                     "agent shutdown: PostgreSQL has just started: waiting for a standby to connect, so that it can receive the last WAL",
                     Duration.ofMillis(100));
         }
-        Memory next = s.iLead() && s.isInLeadersRole()
+        Memory next = s.iLead() && s.postgres().isPrimary()
                 ? s.memory()
                         .withoutFailure(TaskKind.START_PRIMARY)
                         .with(s.memory().handover().at(Successor.phase(s, Phase.STOP, Optional.empty())))
@@ -128,7 +128,7 @@ final class Shutdown {
     private static boolean isWithoutStandbyYet(Situation s) {
         List<NodeName> candidates = Successor.candidates(s, FailoverRequest.NONE);
         return s.iLead()
-                && s.isInLeadersRole()
+                && s.postgres().isPrimary()
                 && s.leaseHasTime()
                 && s.postgres()
                         .postmasterStart()

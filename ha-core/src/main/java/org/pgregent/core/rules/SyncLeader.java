@@ -43,6 +43,8 @@ final class SyncLeader {
                         && !s.settings().sync().isOn()
                         && s.cluster().syncMode() == SyncSettings.Mode.OFF
                         && s.cluster().activeSync().isPresent()
+                        // During a demotion to a standby cluster, the key stays until the primary has shut down.
+                        && (!s.inStandbyCluster() || s.isInLeadersRole())
                 ? s.then(
                         new Action.DeleteSync(s.cluster().sync().orElseThrow().version()),
                         "Disabled synchronous replication")
@@ -303,10 +305,10 @@ final class SyncLeader {
         String awaited = "Waiting for " + (named.isEmpty() ? "any standby" : named);
         boolean held = s.postgres().sync().clientsHeld();
         if (SyncStandbySelector.wanted(s, s.sync().get()).isEmpty()) {
-            return s.waitBecause(
-                    "No active replication connections from Patroni members and synchronous_mode_strict is requested. Commits will be delayed. "
-                            + awaited + (held ? " before clients are admitted" : ""),
-                    RunningTask.SOON);
+            String warning =
+                    "No active replication connections from Patroni members and synchronous_mode_strict is requested. Commits will be delayed. ";
+            return s.waitBecause(warning + awaited + (held ? " before clients are admitted" : ""), RunningTask.SOON)
+                    .map(decision -> decision.withWarning(decision.because()));
         }
         return held
                 ? s.waitBecause("synchronous_mode_strict: " + awaited + " before clients are admitted")

@@ -11,9 +11,9 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
@@ -64,7 +64,7 @@ class PostgresTasksTest {
         work.start(
                 new Action.Clone(Optional.empty(), "from leader 'n2'"),
                 Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL),
-                ClusterView.UNKNOWN,
+                PostgresSettings.NONE,
                 () -> null);
 
         assertThat(runner.view().orElseThrow().failure())
@@ -117,7 +117,7 @@ class PostgresTasksTest {
                         new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), 1),
                         Settings.from(
                                 new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL),
-                        ClusterView.UNKNOWN,
+                        PostgresSettings.NONE,
                         () -> null);
         return runner;
     }

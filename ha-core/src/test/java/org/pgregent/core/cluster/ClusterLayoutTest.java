@@ -91,7 +91,7 @@ class ClusterLayoutTest {
         MemberView n0 = view.member(new NodeName("n0")).orElseThrow();
         assertThat(n0.role()).isEqualTo("replica");
         assertThat(n0.timeline()).contains(new Timeline(2));
-        assertThat(n0.asUpstream().orElseThrow().port()).isEqualTo(15400);
+        assertThat(n0.asUpstream().orElseThrow().port()).isEqualTo("15400");
         assertThat(view.leaderMember().orElseThrow().reportsPrimary()).isTrue();
     }
 
@@ -134,7 +134,7 @@ class ClusterLayoutTest {
         withUnknownField.put("weather", "fine");
 
         byte[] written = layout.renderStatus(
-                new StatusUpdate(Optional.of(new Lsn(99)), Map.of(), List.of(), Optional.empty()),
+                new StatusUpdate(Optional.of(new Lsn(99)), Map.of(), List.of(), Map.of(), Optional.empty()),
                 Optional.of(new org.pgregent.core.model.StatusView(withUnknownField)));
 
         assertThat(text(written))

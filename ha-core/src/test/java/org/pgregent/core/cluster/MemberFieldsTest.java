@@ -68,9 +68,10 @@ class MemberFieldsTest {
     void publishesTheProxyUrlIfConfigured() {
         NodeView node = node(TaskKind.STOP, TaskView.Phase.DONE);
 
-        assertThat(fields(Optional.of("postgres://p:6432/postgres")).of(node, false, Optional.empty(), false))
+        assertThat(fields(Optional.of("postgres://p:6432/postgres"))
+                        .of(node, Optional.empty(), Optional.empty(), false))
                 .containsEntry("proxy_url", "postgres://p:6432/postgres");
-        assertThat(fields(Optional.empty()).of(node, false, Optional.empty(), false))
+        assertThat(fields(Optional.empty()).of(node, Optional.empty(), Optional.empty(), false))
                 .doesNotContainKey("proxy_url");
     }
 
@@ -80,9 +81,10 @@ class MemberFieldsTest {
         AtomicReference<MemberFields.Addresses> now =
                 new AtomicReference<>(new MemberFields.Addresses("postgres://h:1/x", Optional.empty(), "http://h:2/"));
         MemberFields fields = new MemberFields(now::get, "1");
-        assertThat(fields.of(node, false, Optional.empty(), false)).containsEntry("conn_url", "postgres://h:1/x");
+        assertThat(fields.of(node, Optional.empty(), Optional.empty(), false))
+                .containsEntry("conn_url", "postgres://h:1/x");
         now.set(new MemberFields.Addresses("postgres://i:1/x", Optional.of("postgres://p:6/x"), "http://h:2/"));
-        assertThat(fields.of(node, false, Optional.empty(), false))
+        assertThat(fields.of(node, Optional.empty(), Optional.empty(), false))
                 .containsEntry("conn_url", "postgres://i:1/x")
                 .containsEntry("proxy_url", "postgres://p:6/x");
     }
@@ -96,7 +98,8 @@ class MemberFieldsTest {
                 Optional.of(Instant.parse("2026-11-21T03:28:14.501620Z")));
 
         String json = new String(
-                Json.write(fields.of(node(TaskKind.STOP, TaskView.Phase.DONE), false, Optional.of(plan), false)),
+                Json.write(fields.of(
+                        node(TaskKind.STOP, TaskView.Phase.DONE), Optional.empty(), Optional.of(plan), false)),
                 StandardCharsets.UTF_8);
 
         assertThat(json)
@@ -118,7 +121,7 @@ class MemberFieldsTest {
 
     private static Object role(TaskKind kind, PostgresView postgres) {
         return fields(Optional.empty())
-                .of(node(kind, TaskView.Phase.RUNNING, postgres), false, Optional.empty(), false)
+                .of(node(kind, TaskView.Phase.RUNNING, postgres), Optional.empty(), Optional.empty(), false)
                 .get("role");
     }
 

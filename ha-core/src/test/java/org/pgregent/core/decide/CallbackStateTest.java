@@ -2,14 +2,17 @@ package org.pgregent.core.decide;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -20,6 +23,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.TaskKind;
@@ -70,7 +74,10 @@ class CallbackStateTest {
         CallbackState callbackState = CallbackState.NOTHING;
         List<String> callbacks = new ArrayList<>();
         for (String observed : states.trim().split(" ")) {
-            CallbackState.Next next = callbackState.after(cluster(observed), node(observed), false);
+            CallbackState.Next next = callbackState.after(
+                    cluster(observed),
+                    node(observed),
+                    Settings.from(new DynamicConfig(Map.of()), Duration.ofSeconds(20)));
             callbackState = next.reported();
             next.callback().map(CallbackStateTest::format).ifPresent(callbacks::add);
         }

@@ -48,11 +48,14 @@ import org.pgregent.core.model.Versioned;
  *     failover=n1/n2@+60s        leader/candidate, both optional, and the scheduled time
  *     published=n2:95,perm:90    the slot positions in the /status key
  *     reserved-tl=2              the last timeline reserved for a promotion (memory next=2: by this node)
+ *     failover-slot=b            the primary's failover slot; catalog-xmin=n1:700 is that of its physical slots
+ *     standby-led=3              a standby leader wrote the /status key when /history ended with timeline 3
  * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
  *     pgregent                   runs pgregent
  *     outside                    follows a primary that is not a member in this DCS
  *     not-streaming              does not stream from this node
  *     promoted                   is about to become primary
+ *     standby_leader, ready=a    leads a standby cluster; reports logical slot a as ready
  * node replica lsn=90 tl=1 started=-60s pending request=restart/role:replica
  *     lease=none|lost|15s        15s is the time until a primary must stop
  *     old-ttl                    the ttl of the lease differs from the configured ttl
@@ -62,6 +65,8 @@ import org.pgregent.core.model.Versioned;
  *     copied, moved              was a member on another machine, or under another scope
  *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin
  *     slots=a:logical,b:failover,c:synced   (failover and synced slots exist since PostgreSQL 17)
+ *     lost-slots                 the slots are invalid; a logical slot is at LSN 90 with catalog_xmin 700
+ *     newest-tl=3                has the history file of timeline 3
  *     tl=2 fork=70               left timeline 1 at LSN 70; with history=1 the cluster left it at 50
  *     replica low-parameters     replay has paused because the primary has a higher max_connections
  *     replica replay-paused      an operator has paused replay
@@ -69,9 +74,10 @@ import org.pgregent.core.model.Versioned;
  *     starting shutting-down     a smart shutdown is in progress
  *     task=STOP/DONE since=20s   the background task; without a phase it is running
  * settings pause use_pg_rewind ttl=30 ignore_slots=type:logical,name:a
- *     slots                      one permanent physical slot, perm; slots=a:logical defines others
+ *     slots                      one permanent physical slot, perm; slots=a:logical,b:standby defines others
+ *     standby_cluster            the source is far:5432; with standby_cluster=archive there is only a restore_command
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
- *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2 ledBefore
+ *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2
  *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
  *     acquiredOnRequest          this node acquired the leader key because of the /failover key
  *     backoff=20s                how much longer this node stays out of the leader election
@@ -159,7 +165,7 @@ final class Scenario {
         DynamicConfig given = cluster.config().map(Versioned::value).orElse(new DynamicConfig(config));
         Settings settings = Settings.from(given, Duration.ofSeconds(20));
         Now now = new Now(NOW, WALL, 0);
-        return decider.decide(cluster, nodeView(settings), settings, now, memoryNow());
+        return decider.decide(cluster, nodeView(postgres(settings)), settings, now, memoryNow());
     }
 
     private void settings(Tokens line) {
@@ -172,12 +178,19 @@ final class Scenario {
                 postgresql.put(name, List.of(value));
                 postgresql.put(value, Map.of("no_leader", true));
             } else if (name.equals("standby_cluster")) {
-                config.put(name, Map.of("host", "far"));
+                config.put(name, value.equals("archive") ? Map.of("restore_command", "fetch") : Map.of("host", "far"));
             } else if (name.equals("slots")) {
                 Map<String, Object> slots = new LinkedHashMap<>();
                 tags(value.isEmpty() ? "perm:physical" : value)
-                        .forEach((slot, type) -> slots.put(slot, Map.of("type", type)));
+                        .forEach((slot, type) -> slots.put(
+                                slot,
+                                switch (type.toString()) {
+                                    case "logical" -> Map.of("database", "app", "plugin", "pgoutput");
+                                    case "physical" -> Map.of("type", type);
+                                    default -> Map.of("cluster_type", type);
+                                }));
                 config.put(name, slots);
+                postgresql.put("parameters", Map.of("wal_level", "logical"));
             } else if (name.equals("ignore_slots")) {
                 config.put(name, List.of(tags(value)));
             } else {
@@ -194,7 +207,7 @@ final class Scenario {
         fields.put("conn_url", "postgres://" + name + ":5432/postgres");
         fields.put("api_url", "http://" + name + ":8008/patroni");
         fields.put("state", w.get("state").orElse("running").replace('_', ' '));
-        String role = List.of("primary", "uninitialized", "promoted").stream()
+        String role = List.of("primary", "uninitialized", "promoted", "standby_leader").stream()
                 .filter(w::has)
                 .findFirst()
                 .orElse("replica");
@@ -210,6 +223,7 @@ final class Scenario {
         }
         w.get("tags").ifPresent(t -> fields.put("tags", tags(t)));
         w.number("lsn").ifPresent(l -> fields.put("xlog_location", l));
+        w.get("ready").ifPresent(slot -> fields.put(MemberView.READY_SLOTS, List.of(slot)));
         if (w.has("pgregent")) {
             fields.put("regent_version", "1");
         }
@@ -276,6 +290,9 @@ final class Scenario {
             fields.put("slots", positions);
         });
         cluster.number("reserved-tl").ifPresent(timeline -> fields.put(StatusView.TIMELINE, timeline));
+        cluster.get("failover-slot").ifPresent(slot -> fields.put(StatusView.FAILOVER_SLOTS, List.of(slot)));
+        cluster.get("catalog-xmin").ifPresent(slots -> fields.put(StatusView.CATALOG_XMIN, tags(slots)));
+        cluster.get("standby-led").ifPresent(last -> fields.put(StatusView.STANDBY_LEADER, "after-timeline-" + last));
         return fields.isEmpty() ? Optional.empty() : Optional.of(new Versioned<>(new StatusView(fields), "v-status"));
     }
 
@@ -335,8 +352,7 @@ final class Scenario {
         return new Versioned<>(entries, "v-history");
     }
 
-    private NodeView nodeView(Settings settings) {
-        PostgresView pg = postgres(settings);
+    private NodeView nodeView(PostgresView pg) {
         return new NodeView(
                 new NodeName("n1"),
                 node.get("tags").map(t -> new Tags(tags(t))).orElse(Tags.NONE),
@@ -394,6 +410,13 @@ final class Scenario {
     }
 
     private PostgresView postgres(Settings settings) {
+        NodeView unconfigured = nodeView(postgres(Optional.empty()));
+        return postgres(
+                Optional.of(settings.postgresIn(clusterView(), unconfigured).fingerprint())
+                        .filter(any -> !node.has("unconfigured")));
+    }
+
+    private PostgresView postgres(Optional<String> configuration) {
         PostgresView.DataDir dir = PostgresView.DataDir.PRESENT;
         for (PostgresView.DataDir d : PostgresView.DataDir.values()) {
             dir = node.has(d.name().toLowerCase(java.util.Locale.ROOT)) ? d : dir;
@@ -420,7 +443,8 @@ final class Scenario {
                                 Optional.empty(),
                                 node.has("low-parameters")
                                         ? Optional.of("max_connections = 200, here 100")
-                                        : Optional.empty())
+                                        : Optional.empty(),
+                                node.number("newest-tl").map(Timeline::new))
                         : PostgresView.Wal.UNKNOWN;
         boolean data = dir == PostgresView.DataDir.PRESENT;
         return new PostgresView(
@@ -440,7 +464,7 @@ final class Scenario {
                 data && !node.has("unread") ? Optional.of(control(timeline)) : Optional.empty(),
                 node.get("upstream").map(u -> new Upstream(new NodeName(u), u, 5432, "postgres")),
                 node.has("streaming") ? Optional.of("streaming") : Optional.empty(),
-                primary ? streamingMembers() : List.of(),
+                primary || clusterView().isLeader(new NodeName("n1")) ? streamingMembers() : List.of(),
                 slots(),
                 node.get("fork").stream()
                         .map(at -> new PostgresView.HistoryLine(new Timeline(1), new Lsn(Long.parseLong(at)), ""))
@@ -448,9 +472,7 @@ final class Scenario {
                 node.has("pending")
                         ? Map.of("max_connections", new PostgresView.PendingRestart("100", "200"))
                         : Map.of(),
-                node.has("unconfigured")
-                        ? Optional.empty()
-                        : Optional.of(settings.postgresIn(clusterView()).fingerprint()),
+                configuration,
                 node.get("started").map(Scenario::wall),
                 OptionalInt.of(150018),
                 SyncTokens.state(node, primary ? streamingMembers() : List.of()),
@@ -469,7 +491,15 @@ final class Scenario {
                         : Optional.of(new PostgresView.Logical(
                                 "app", "pgoutput", !kind.equals("logical"), kind.equals("synced")));
                 slots.add(new PostgresView.Slot(
-                        parts[0], logical, !idle, Optional.of(new Lsn(90)), node.has("feedback"), false, false));
+                        parts[0],
+                        logical,
+                        !idle,
+                        Optional.of(new Lsn(90)),
+                        node.has("feedback"),
+                        node.has("lost-slots"),
+                        false,
+                        logical.map(any -> new Lsn(90)),
+                        logical.map(any -> 700L)));
             }
         }
         return slots;
@@ -590,6 +620,7 @@ final class Scenario {
                 restartMemory(),
                 SyncTokens.leader(memory, node),
                 SyncTokens.standby(memory),
+                SlotMemory.NONE,
                 new TaskMemory(failures(), 0));
     }
 
@@ -620,7 +651,6 @@ final class Scenario {
                 ago("broken"),
                 new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
                 false,
-                memory.has("ledBefore"),
                 new TreeMap<>());
     }
 

@@ -45,8 +45,8 @@ class SettingsFuzzTest {
             "pg_hba_replica",
             "name");
 
-    private static final PostgresView.Slot SLOT =
-            new PostgresView.Slot("a", Optional.empty(), false, Optional.empty(), false, false, false);
+    private static final PostgresView.Slot SLOT = new PostgresView.Slot(
+            "a", Optional.empty(), false, Optional.empty(), false, false, false, Optional.empty(), Optional.empty());
 
     private final Random random = new Random(20_261_121);
 
@@ -69,7 +69,7 @@ class SettingsFuzzTest {
                     .allSatisfy(line -> assertThat(line).isNotBlank().doesNotContain("\n\tat "));
             assertThat(Settings.rejectionReason(config)).as("%s", config).isNotEqualTo(java.util.Optional.of(""));
             assertThat(s.ignoresSlot(SLOT)).isIn(true, false);
-            assertThat(s.permanentSlots().include(SLOT)).isIn(true, false);
+            assertThat(s.permanentSlots().untouched()).isNotNull();
             assertThat(s.postgres().fingerprint()).isNotBlank();
         }
     }

@@ -32,7 +32,6 @@ class SettingsTest {
         assertThat(s.usePgRewind()).isFalse();
         assertThat(s.removeDataOnRewindFailure()).isFalse();
         assertThat(s.removeDataOnDivergence()).isFalse();
-        assertThat(s.unsupported()).isEmpty();
         assertThat(s.postgres()).isEqualTo(PostgresSettings.NONE);
         assertThat(s.warnings()).isEmpty();
     }
@@ -108,15 +107,14 @@ class SettingsTest {
     }
 
     @Test
-    void reportsUnsupportedModes() {
-        assertThat(from(Map.of("synchronous_mode", "quorum")).unsupported()).isEmpty();
-        assertThat(from(Map.of("standby_cluster", Map.of("host", "far"))).unsupported())
-                .containsExactly("standby_cluster");
-        assertThat(from(Map.of("standby_cluster", Map.of("port", ""))).unsupported())
-                .isEmpty();
-        assertThat(from(Map.of("slots", Map.of("perm", Map.of("type", "physical"))))
-                        .unsupported())
-                .isEmpty();
+    void aStandbyClusterNeedsAHostAPortOrARestoreCommand() {
+        assertThat(from(Map.of("standby_cluster", Map.of("host", "far"))).leadersRole())
+                .isEqualTo(Role.STANDBY_LEADER);
+        assertThat(from(Map.of("standby_cluster", Map.of("restore_command", "true")))
+                        .leadersRole())
+                .isEqualTo(Role.STANDBY_LEADER);
+        assertThat(from(Map.of("standby_cluster", Map.of("port", ""))).leadersRole())
+                .isEqualTo(Role.PRIMARY);
     }
 
     @Test
@@ -131,12 +129,12 @@ class SettingsTest {
         slots.put("g", null);
         Settings s = from(Map.of("slots", slots));
         assertThat(s.permanentSlots().physical()).containsExactly("a", "b", "c", "g");
-        assertThat(s.unsupported())
-                .containsExactly("slots.d (logical)", "slots.e (logical)", "slots.f (cluster_type standby)");
-        assertThat(s.warnings())
-                .singleElement()
-                .asString()
-                .startsWith("slots.d (logical), slots.e (logical), slots.f (cluster_type standby) in the dynamic");
+        assertThat(s.permanentSlots().logical()).containsOnlyKeys("e");
+        assertThat(s.warnings()).anySatisfy(w -> assertThat(w).startsWith("Bad value for slot 'd'"));
+        assertThat(from(Map.of("slots", slots, "standby_cluster", Map.of("host", "far")))
+                        .permanentSlots()
+                        .physical())
+                .containsExactly("a", "b", "f", "g");
         assertThat(from(Map.of("slots", Map.of("a", 0), "permanent_slots", Map.of("b", 0)))
                         .permanentSlots()
                         .physical())
@@ -151,18 +149,16 @@ class SettingsTest {
                 .containsExactly(
                         "Invalid permanent replication slot name 'Barman' in slots; it is not created."
                                 + " Use 1 to 63 of the characters a-z, 0-9 and _.",
-                        "Bad value for slot 'a' in slots: 1; it is not created. Write a: {type: physical}.",
-                        "Bad value for slot 'b' in slots: {plugin=x}; it is not created. Write b: {type: physical}.");
-        assertThat(s.unsupported()).isEmpty();
+                        "Bad value for slot 'a' in slots: 1; it is not created. Write a: {type: physical}, or {type: logical, database: NAME, plugin: NAME}.",
+                        "Bad value for slot 'b' in slots: {plugin=x}; it is not created. Write b: {type: physical}, or {type: logical, database: NAME, plugin: NAME}.");
         assertThat(s.permanentSlots().physical()).isEmpty();
-        assertThat(s.permanentSlots().include(slot("a", Optional.empty()))).isTrue();
+        assertThat(s.permanentSlots().untouched()).contains("a");
 
         Settings list = from(Map.of("slots", List.of("barman")));
         assertThat(list.warnings())
                 .containsExactly("slots is '[barman]', not a mapping; no permanent slot is created."
                         + " Write slots: {NAME: {type: physical}}.");
-        assertThat(list.permanentSlots().include(slot("barman", Optional.empty())))
-                .isTrue();
+        assertThat(list.permanentSlots().untouched()).contains("barman");
     }
 
     @Test
@@ -188,7 +184,8 @@ class SettingsTest {
     }
 
     private static PostgresView.Slot slot(String name, Optional<PostgresView.Logical> logical) {
-        return new PostgresView.Slot(name, logical, false, Optional.empty(), false, false, false);
+        return new PostgresView.Slot(
+                name, logical, false, Optional.empty(), false, false, false, Optional.empty(), Optional.empty());
     }
 
     @Test
@@ -222,7 +219,6 @@ class SettingsTest {
                 .anySatisfy(w -> assertThat(w).startsWith("postgresql.use_slots is 'maybe'"))
                 .anySatisfy(w -> assertThat(w).startsWith("synchronous_node_count is -1, below the minimum; using 0"));
         assertThat(s.useSlots()).isTrue();
-        assertThat(s.unsupported()).isEmpty();
     }
 
     @Test
@@ -283,10 +279,9 @@ class SettingsTest {
     }
 
     @Test
-    void warnsAboutUnsupportedKeys() {
+    void acceptsTheSettingsOfAStandbyLeader() {
         assertThat(from(Map.of("postgresql", Map.of("pg_hba_standby_leader", List.of("a"))))
                         .warnings())
-                .containsExactly("the dynamic configuration sets postgresql.pg_hba_standby_leader,"
-                        + " which this version does not support; it is ignored.");
+                .isEmpty();
     }
 }

@@ -263,6 +263,11 @@ final class FailoverRequests {
         changed();
     }
 
+    /** Cancels the check of the current switchover or failover, because the cluster has become a standby cluster. */
+    void expectNoPrimary() {
+        pending = Optional.empty();
+    }
+
     private boolean settled() {
         return cluster.scheduler().now() - changedAt > SETTLED;
     }

@@ -39,11 +39,8 @@ enum Fault {
     TTL_CHANGED,
     /** The DCS loses all keys and leases. */
     DCS_WIPED,
-    /**
-     * An operator configures a feature that this version does not support (a permanent logical slot) and removes it
-     * later.
-     */
-    UNSUPPORTED_FEATURE,
+    /** An operator adds a permanent logical slot, which a consumer then reads, or removes it. */
+    LOGICAL_SLOT,
     /** An operator replaces a standby's data directory with that of another cluster. */
     FOREIGN_DATA_DIR,
     /**
@@ -77,6 +74,8 @@ enum Fault {
     MACHINE_STALL,
     /** For minutes, the DCS answers every request late, but a renewal takes less than {@code retry_timeout}. */
     SLOW_DCS,
+    /** An operator turns the cluster into a standby cluster of another site, and later promotes it again. */
+    SITE_MOVE,
     /**
      * The agent, PostgreSQL and the guard are frozen for a long time. No software on that machine can react, so the
      * safety guarantees exclude this fault.

@@ -39,6 +39,10 @@ final class Faults {
         suspended = true;
     }
 
+    void resume() {
+        suspended = false;
+    }
+
     void end() {
         active = false;
     }
@@ -177,12 +181,8 @@ final class Faults {
             case FAILOVER_REQUEST -> cluster.failoverRequests().submitRandom(random);
             case RESTART_OR_REINIT -> cluster.nodeRequests().submitRandom(victim, random);
             case DCS_WIPED -> mistakes.wipeDcs();
-            case UNSUPPORTED_FEATURE -> {
-                mistakes.enableUnsupportedFeature(until);
-                // A primary elected before the unsupported feature was configured keeps running. Crash its agent, to
-                // test this case with a new agent that does not remember having been the leader.
-                crashBriefly(primary);
-            }
+            case LOGICAL_SLOT -> cluster.operator().setLogicalSlot(random.nextInt(6) != 0);
+            case SITE_MOVE -> cluster.otherSite().inject(until);
             case FOREIGN_DATA_DIR -> mistakes.replaceDataDirectory(node);
             case DATA_DIR_UNREADABLE ->
                 traceAndRun(
@@ -462,15 +462,14 @@ final class Faults {
     }
 
     void pause() {
-        if (!cluster.operator().isPauseSet() && cluster.ledger().hadLeader()) {
+        if (!cluster.operator().isPauseSet()
+                && cluster.ledger().hadLeader()
+                && !cluster.otherSite().isMoving()) {
             if (cluster.operator().pause()) {
-                cluster.scheduler().after(20 * SECOND + random.nextLong(100 * SECOND), this::resume);
+                cluster.scheduler().after(20 * SECOND + random.nextLong(100 * SECOND), () -> cluster.operator()
+                        .resumeCarefully(this::resume));
             }
         }
-    }
-
-    private void resume() {
-        cluster.operator().resumeCarefully(() -> suspended = false);
     }
 
     /**

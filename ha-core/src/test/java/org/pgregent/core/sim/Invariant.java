@@ -45,6 +45,9 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String UNRESPONSIVE_STANDBY_REPLACED = "unresponsive-synchronous-standby-is-replaced";
     static final String STRICT_ON_TWO = "strict-mode-exposes-only-replicated-commits";
 
+    static final String STANDBY_CLUSTER_READ_ONLY = "standby-cluster-accepts-no-writes";
+    static final String NO_CHANGE_SKIPPED = "logical-slot-skips-no-change";
+
     static final String LEFT_RUNNING = "working-primary-is-not-stopped";
     static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
 

@@ -72,6 +72,11 @@ final class Ledger {
         losses.forget();
     }
 
+    /** Records the last write of another site, which this cluster must have when it is promoted. */
+    void acknowledgedElsewhere(Point wal) {
+        losses.acknowledged(wal);
+    }
+
     /**
      * Marks the cluster as formed. From now on, a promotion or postmaster exit in a run without faults is a violation.
      */
@@ -298,10 +303,11 @@ final class Ledger {
                             + " removed its data directory although neither an operator nor the configuration requested it");
         }
         if (hadLeader && pg.dataDir == DataDir.PRESENT && pg.systemId.equals(clusterId)) {
-            boolean last = cluster.nodes().stream()
-                    .noneMatch(n -> n != node
-                            && n.postgres().dataDir == DataDir.PRESENT
-                            && n.postgres().systemId.equals(clusterId));
+            boolean last = !cluster.otherSite().isPrimary()
+                    && cluster.nodes().stream()
+                            .noneMatch(n -> n != node
+                                    && n.postgres().dataDir == DataDir.PRESENT
+                                    && n.postgres().systemId.equals(clusterId));
             if (last || !removed) {
                 cluster.violated(
                         Invariant.DATA_KEPT,

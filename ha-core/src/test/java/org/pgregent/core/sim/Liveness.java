@@ -21,8 +21,7 @@ final class Liveness {
             "may lack acknowledged commits",
             "both began timeline",
             "is not in the /failsafe key",
-            "belongs to a different cluster",
-            "is not supported by this version");
+            "belongs to a different cluster");
 
     private static final long SECOND = 1_000_000_000L;
 
@@ -114,8 +113,7 @@ final class Liveness {
         if (now - primaryAt <= PLANNED + ROUND_TRIPS * slowRoundTrip() || now - disturbedAt <= allowed()) {
             return;
         }
-        if (cluster.syncGuarantee().canElect(living)
-                && living.stream().noneMatch(node -> node.reports("is not supported by this version"))) {
+        if (cluster.syncGuarantee().canElect(living)) {
             cluster.violated(
                     Invariant.SYNC_ELECTS,
                     "there is no primary: "

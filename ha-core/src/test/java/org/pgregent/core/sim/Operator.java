@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Simulates an operator who uses the command-line tool. The operator pauses the cluster at any time, but resumes it
@@ -22,7 +23,6 @@ final class Operator {
     private boolean paused;
     private long changedAt = -1000 * SECOND;
     private long longestTtl;
-    private boolean unsupportedFeatureEnabled;
 
     Operator(SimCluster cluster) {
         this.cluster = cluster;
@@ -99,11 +99,13 @@ final class Operator {
         }
     }
 
-    void set(String key, Object value) {
-        if (edit(all -> all.putPOJO(key, value))) {
+    boolean set(String key, @Nullable Object value) {
+        boolean written = edit(all -> all.putPOJO(key, value));
+        if (written) {
             cluster.liveness().disturbed();
             cluster.trace().add("operator", "sets " + key + " to " + value);
         }
+        return written;
     }
 
     boolean wantsSynchronousMode() {
@@ -129,44 +131,16 @@ final class Operator {
         }
     }
 
-    boolean setUnsupportedFeature(boolean on) {
+    void setLogicalSlot(boolean on) {
         boolean written = edit(all -> {
             ObjectNode slots = (ObjectNode) all.get("slots");
-            slots.remove("changes");
+            slots.remove(SlotConsumer.SLOT);
             if (on) {
-                slots.putObject("changes").put("database", "app").put("plugin", "pgoutput");
+                slots.putObject(SlotConsumer.SLOT).put("database", "app").put("plugin", "pgoutput");
             }
         });
         if (written) {
             cluster.trace().add("operator", (on ? "adds" : "removes") + " a permanent logical slot");
-            unsupportedFeatureEnabled = on;
-        }
-        return written;
-    }
-
-    /**
-     * Removes the unsupported permanent logical slot from the /config key, retrying until the DCS accepts writes. If
-     * the DCS has lost the /config key, the operator first recreates it. Normally the leader would do that, but no node
-     * may become leader while the slot is configured.
-     */
-    void removeUnsupportedFeature() {
-        if (unsupportedFeatureEnabled
-                && cluster.dcs().text(CONFIG).isEmpty()
-                && !cluster.dcs().isOut()
-                && !cluster.dcs().isElecting()) {
-            writeInitialConfiguration();
-        }
-        if (unsupportedFeatureEnabled && !setUnsupportedFeature(false)) {
-            cluster.scheduler().after(SECOND, this::removeUnsupportedFeature);
-        }
-    }
-
-    private void writeInitialConfiguration() {
-        try {
-            String initial = JSON.writeValueAsString(cluster.setup().dynamicConfiguration());
-            cluster.dcs().operatorWrites(CONFIG, initial);
-        } catch (JsonProcessingException broken) {
-            throw new IllegalStateException(broken);
         }
     }
 

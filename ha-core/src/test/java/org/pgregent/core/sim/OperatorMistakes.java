@@ -69,7 +69,10 @@ final class OperatorMistakes {
         dataIsThere &= cluster.nodes().stream()
                 .map(SimNode::postgres)
                 .allMatch(pg -> pg.recordedCluster.isPresent() || pg.dataDir != DataDir.EMPTY);
-        if (cluster.ledger().hadLeader() && dataIsThere && !cluster.operator().isPaused()) {
+        if (cluster.ledger().hadLeader()
+                && dataIsThere
+                && !cluster.operator().isPaused()
+                && !cluster.otherSite().isMoving()) {
             cluster.trace().add("dcs", "FAULT all data is lost");
             recordLeaderKeyLoss();
             cluster.failsafe().beforeDcsWipe();
@@ -94,14 +97,6 @@ final class OperatorMistakes {
             recordLeaderKeyLoss();
             leaderCountAtKeyDeletion = cluster.ledger().leaderCount();
             cluster.dcs().operatorDeletesLeaderKey();
-        }
-    }
-
-    /** Configures a feature that this version does not support. The operator removes it at the given time. */
-    void enableUnsupportedFeature(long until) {
-        if (cluster.ledger().hadLeader() && cluster.operator().setUnsupportedFeature(true)) {
-            cluster.liveness().disturbedUntil(until);
-            cluster.scheduler().at(until, cluster.operator()::removeUnsupportedFeature);
         }
     }
 

@@ -116,6 +116,18 @@ final class PgServer {
     /** The {@code restart_lsn} of each slot, by name. */
     final TreeMap<String, Long> slots = new TreeMap<>();
 
+    /** The confirmed position of the logical slot, or zero without one. It also serves as the slot's catalog_xmin. */
+    long logicalSlot;
+
+    /** The position of a logical slot that was read from the primary and is loaded at the next start, or zero. */
+    long stagedSlot;
+
+    /** Enables a deliberate bug: the logical slot is created on a standby instead of being copied. */
+    boolean slotBeginsAtOwnPosition;
+
+    /** The value of hot_standby_feedback. */
+    boolean feedback;
+
     final TreeMap<String, Long> connected = new TreeMap<>();
     Runnable exitListener = () -> {};
     private long checkpointTimeline;
@@ -236,6 +248,12 @@ final class PgServer {
         return checkpointTimeline;
     }
 
+    private void clearSlots() {
+        slots.clear();
+        logicalSlot = 0;
+        stagedSlot = 0;
+    }
+
     void initialized(String newSystemId) {
         dataDir = DataDir.PRESENT;
         systemId = Optional.of(newSystemId);
@@ -244,7 +262,7 @@ final class PgServer {
         checkpointed();
         control = "shut down";
         standbySignal = false;
-        slots.clear();
+        clearSlots();
     }
 
     /** Makes the data directory a copy of the source's, ready to be started as a standby. */
@@ -256,7 +274,7 @@ final class PgServer {
         checkpointed();
         control = controlState;
         standbySignal = true;
-        slots.clear();
+        clearSlots();
     }
 
     void emptied() {
@@ -266,7 +284,7 @@ final class PgServer {
         control = "";
         standbySignal = false;
         recoveryNanos = 0;
-        slots.clear();
+        clearSlots();
     }
 
     /** Simulates {@code pg_ctl start}. Returns false if the postmaster exits immediately. */
@@ -280,6 +298,10 @@ final class PgServer {
         if (diskFull()) {
             return false;
         }
+        if (!asPrimary && logicalSlot == 0 && stagedSlot != 0) {
+            logicalSlot = slotBeginsAtOwnPosition ? wal.lsn() : stagedSlot;
+        }
+        stagedSlot = 0;
         boolean crashed = !control.startsWith("shut down");
         if (asPrimary && crashed) {
             control = "in crash recovery";

@@ -90,6 +90,7 @@ final class PgSync {
 
     /** Simulates how the real PostgreSQL adapter writes {@code synchronous_standby_names} to postgresql.conf. */
     void write(PostgresSettings settings, boolean standby) {
+        node.postgres().feedback = settings.replication().feedback();
         triedToStream |= settings.votes(new NodeName(node.name())) && !omitsConninfo;
         inFile = settings.synchronous()
                 .map(managed -> managed.after(inFile, standby))

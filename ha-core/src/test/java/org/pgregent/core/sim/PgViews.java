@@ -10,6 +10,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.HistoryLine;
+import org.pgregent.core.model.PostgresView.Logical;
 import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Replica;
@@ -48,7 +49,7 @@ final class PgViews {
                 role.equals(Optional.of(Role.PRIMARY)) ? Optional.empty() : pg.upstream,
                 pg.streaming && pg.reportsPosition() ? Optional.of("streaming") : Optional.empty(),
                 answers ? replicas(pg) : List.of(),
-                answers ? slots(pg) : List.of(),
+                answers ? slots(node) : List.of(),
                 role.equals(Optional.of(Role.PRIMARY)) || role.isPresent() && !pg.streaming ? history(pg) : List.of(),
                 Map.of(),
                 configuration,
@@ -64,7 +65,8 @@ final class PgViews {
         if (pg.role.equals(Optional.of(Role.PRIMARY))) {
             return Wal.ofPrimary(lsn, timeline);
         }
-        Wal wal = Wal.ofReplica(lsn, lsn, timeline);
+        Wal wal = Wal.ofReplica(lsn, lsn, timeline)
+                .withNewestTimeline(Optional.of(new Timeline(pg.timelineSeen)).filter(timeline::isBefore));
         return pg.replayPaused ? wal.withInsufficientSettings(Optional.of("max_connections = 200, here 100")) : wal;
     }
 
@@ -96,7 +98,9 @@ final class PgViews {
         return rows;
     }
 
-    private static List<Slot> slots(PgServer pg) {
+    private static List<Slot> slots(SimNode node) {
+        PgServer pg = node.postgres();
+        SimCluster cluster = node.cluster();
         List<Slot> rows = new ArrayList<>();
         pg.slots.forEach((name, restart) -> rows.add(new Slot(
                 name,
@@ -105,7 +109,25 @@ final class PgViews {
                 Optional.of(new Lsn(restart)),
                 false,
                 false,
-                false)));
+                false,
+                Optional.empty(),
+                pg.logicalSlot != 0 && pg.connected.containsKey(name)
+                        ? cluster.consumer().feedbackOf(cluster.node(name))
+                        : Optional.empty())));
+        if (pg.logicalSlot != 0) {
+            Optional<Lsn> position = Optional.of(new Lsn(pg.logicalSlot));
+            Optional<Logical> logical = Optional.of(new Logical("app", "pgoutput", false, false));
+            rows.add(new Slot(
+                    SlotConsumer.SLOT,
+                    logical,
+                    false,
+                    position,
+                    true,
+                    false,
+                    false,
+                    position,
+                    Optional.of(pg.logicalSlot)));
+        }
         return rows;
     }
 

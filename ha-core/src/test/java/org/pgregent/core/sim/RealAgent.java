@@ -89,7 +89,7 @@ class RealAgent implements SimAgent {
                 || s.request().isPresent()
                 || s.memory().handover().progress().isPresent()
                 || s.paused()
-                || !s.settings().unsupported().isEmpty();
+                || s.inStandbyCluster();
         boolean fenced = !s.iLead()
                 || s.mayNotWrite()
                 || s.memory().fencing().mustStop()

@@ -79,6 +79,10 @@ final class Replication {
             return;
         }
         if (!standby.wal.isPrefixOf(upstream.wal)) {
+            if (!cluster.nodes().contains(source)) {
+                // The WAL receiver fetches the history files before it finds that it cannot follow.
+                standby.timelineSeen = Math.max(standby.timelineSeen, upstream.timelineSeen);
+            }
             if (wasStreaming) {
                 cluster.trace()
                         .add(
@@ -143,6 +147,9 @@ final class Replication {
     }
 
     boolean reaches(SimNode one, SimNode other) {
+        if (other.index() == cluster.nodes().size()) {
+            return cluster.otherSite().isReachable();
+        }
         return cluster.network().openBothWays(one.index(), other.index());
     }
 }

@@ -89,6 +89,26 @@ final class RuleMutants {
                                                         "promoting")
                                                 : Optional.empty()))))),
                 Mutant.agent(
+                        "promotes-the-standby-leader",
+                        Invariant.STANDBY_CLUSTER_READ_ONLY,
+                        "the leader of a standby cluster is promoted like any other leader",
+                        (local, p) -> new RealAgent(MutantAgents.withoutTheLastMomentCheck(
+                                local,
+                                p,
+                                before(Rule.rule(
+                                        "promote the standby leader",
+                                        s -> s.inStandbyCluster()
+                                                        && s.isInLeadersRole()
+                                                        && s.postgres().isStreaming()
+                                                        && !s.busy()
+                                                ? s.start(promotion(s), "promoting")
+                                                : Optional.empty()))))),
+                Mutant.world(
+                        "slot-created-on-the-standby",
+                        Invariant.NO_CHANGE_SKIPPED,
+                        "a standby's logical slot begins at its own WAL position, not at the consumer's",
+                        cluster -> cluster.nodes().forEach(node -> node.postgres().slotBeginsAtOwnPosition = true)),
+                Mutant.agent(
                         "promotes-in-pause",
                         Invariant.ONE_PRIMARY,
                         "in maintenance mode, a standby is promoted although only the primary's agent is down",
@@ -380,7 +400,6 @@ final class RuleMutants {
                     Optional.ofNullable(since.get()),
                     real.highestStandbyLsn(),
                     real.letsLeaseExpire(),
-                    real.ledBeforeUnsupportedMode(),
                     real.slotsSeen());
             return new Situation(
                     s.cluster(), s.node(), s.settings(), s.now(), s.memory().with(falsified));

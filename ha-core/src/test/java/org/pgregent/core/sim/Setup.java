@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
@@ -51,7 +52,7 @@ record Setup(
     private static final Set<Fault> DRAWN_LATE = EnumSet.of(
             Fault.POSTGRES_UNRESPONSIVE,
             Fault.MACHINE_STALL,
-            Fault.UNSUPPORTED_FEATURE,
+            Fault.LOGICAL_SLOT,
             Fault.FOREIGN_DATA_DIR,
             Fault.DATA_DIR_UNREADABLE);
 
@@ -96,6 +97,7 @@ record Setup(
                     || fault == Fault.SCRIPTS
                     || DRAWN_LAST.contains(fault)
                     || fault == Fault.SLOW_DCS
+                    || fault == Fault.SITE_MOVE
                     || DRAWN_LATE.contains(fault)) {
                 continue;
             }
@@ -130,7 +132,7 @@ record Setup(
             faults.add(Fault.LEADER_KEY_DELETED);
         }
         for (Fault fault : DRAWN_LATE) {
-            boolean rarely = fault == Fault.UNSUPPORTED_FEATURE || fault == Fault.FOREIGN_DATA_DIR;
+            boolean rarely = fault == Fault.FOREIGN_DATA_DIR;
             if (ranges.nextInt(rarely ? 16 : 4) == 0 && allowed.contains(fault) && !quiet && !harmlessOnly) {
                 faults.add(fault);
             }
@@ -145,6 +147,12 @@ record Setup(
                 && allowed.contains(Fault.SLOW_DCS)
                 && !harmlessOnly) {
             faults.add(Fault.SLOW_DCS);
+        }
+        if (new SplittableRandom(seed * 89 + 37).nextInt(8) == 0
+                && allowed.contains(Fault.SITE_MOVE)
+                && !quiet
+                && !harmlessOnly) {
+            faults.add(Fault.SITE_MOVE);
         }
         int drawn = random.nextInt(4) == 0 ? 5 : 3;
         int count = nodes > 0 ? nodes : drawn;
@@ -328,7 +336,7 @@ record Setup(
         postgresql.put("use_pg_rewind", rewinds);
         postgresql.put("use_slots", true);
         postgresql.put("remove_data_directory_on_diverged_timelines", !rewinds);
-        postgresql.put("parameters", new LinkedHashMap<>(Map.of("max_connections", 100)));
+        postgresql.put("parameters", new TreeMap<>(Map.of("max_connections", 100, "wal_level", "logical")));
         if (faults.contains(Fault.SCRIPTS)) {
             postgresql.put("pre_promote", "ask");
             postgresql.put("before_stop", "prepare");

@@ -31,6 +31,8 @@ final class SimCluster {
     private final FailoverRequests failoverRequests;
     private final NodeRequests nodeRequests;
     private final Liveness liveness;
+    private final OtherSite otherSite;
+    private final SlotConsumer consumer;
     private final SimAgent.Factory agentFactory;
     private final Mutant mutant;
     private final List<SimNode> nodes = new ArrayList<>();
@@ -57,6 +59,8 @@ final class SimCluster {
         this.failoverRequests = new FailoverRequests(this);
         this.nodeRequests = new NodeRequests(this);
         this.liveness = new Liveness(this);
+        this.otherSite = new OtherSite(this);
+        this.consumer = new SlotConsumer(this);
         for (int i = 0; i < setup.nodes(); i++) {
             nodes.add(new SimNode(this, i));
         }
@@ -133,6 +137,27 @@ final class SimCluster {
         return liveness;
     }
 
+    OtherSite otherSite() {
+        return otherSite;
+    }
+
+    SlotConsumer consumer() {
+        return consumer;
+    }
+
+    long highestTimeline() {
+        return timelineUses.lastKey();
+    }
+
+    /** Returns whether the node, or a standby above it in a cascade, gets its WAL from the archive. */
+    boolean readsArchive(SimNode node) {
+        SimNode top = node;
+        for (int step = 0; step < nodes.size() && top.postgres().upstream.isPresent(); step++) {
+            top = node(top.postgres().upstream.get().host());
+        }
+        return top.postgres().standbySignal;
+    }
+
     /** Returns the trace of the agents' decisions, each with its node and time. */
     Trace decisions() {
         return decisions;
@@ -161,7 +186,10 @@ final class SimCluster {
                 return node;
             }
         }
-        throw new IllegalArgumentException("there is no node named '" + name + "'");
+        return otherSite
+                .server()
+                .filter(server -> server.name().equals(name))
+                .orElseThrow(() -> new IllegalArgumentException("there is no node named '" + name + "'"));
     }
 
     Branch newBranch(long timeline, Branch parent, long start) {
@@ -189,6 +217,8 @@ final class SimCluster {
     private void tick() {
         replication.turn();
         ledger.clientsWrite();
+        consumer.turn();
+        otherSite.turn();
         syncGuarantee.check();
         ledger.recordNodeStates();
         failoverRequests.check();
@@ -288,6 +318,6 @@ final class SimCluster {
                         + pg.upstream.map(u -> u.host()).orElse("nobody"));
             }
         }
-        return syncGuarantee.healthProblem(primary.get());
+        return syncGuarantee.healthProblem(primary.get()).or(consumer::healthProblem);
     }
 }

@@ -353,13 +353,57 @@ final class SimPostgres extends SimPort implements Postgres {
             throw new PostgresException("slots need a running PostgreSQL");
         }
         plan.drop().forEach(pg.slots::remove);
-        plan.create().forEach(name -> pg.slots.putIfAbsent(name, pg.wal.lsn()));
+        pg.logicalSlot = plan.drop().contains(SlotConsumer.SLOT) ? 0 : pg.logicalSlot;
+        for (String name : plan.create()) {
+            if (!plan.logical().containsKey(name)) {
+                pg.slots.putIfAbsent(name, pg.wal.lsn());
+            } else if (pg.logicalSlot == 0 && !pg.standbySignal) {
+                pg.logicalSlot = pg.wal.lsn();
+                cluster.consumer().slotCreated(pg.wal);
+            }
+        }
         plan.advance().forEach((name, target) -> {
             if (target.bytes() > pg.wal.lsn()) {
                 throw new IllegalStateException("slot " + name + " would lose WAL that is not yet replayed");
             }
-            pg.slots.merge(name, target.bytes(), Math::max);
+            if (!plan.logical().containsKey(name)) {
+                pg.slots.merge(name, target.bytes(), Math::max);
+            } else if (pg.logicalSlot != 0 && pg.standbySignal) {
+                pg.logicalSlot = Math.max(pg.logicalSlot, target.bytes());
+            }
         });
+    }
+
+    @Override
+    public void fetchSlots(PostgresSettings settings, Upstream primary, List<String> names, Duration timeout)
+            throws PostgresException, InterruptedException {
+        SimThread thread = enter("fetch slots", 30 * MILLI);
+        SimNode from = cluster.node(primary.host());
+        PgServer source = from.postgres();
+        work(
+                thread,
+                "reading the slot",
+                20 * MILLI,
+                2000 * MILLI,
+                timeout,
+                () -> serves(from)
+                        && source.logicalSlot != 0
+                        && !source.standbySignal
+                        && !source.sync.clientsHeld
+                        && !pg.diskFull());
+        Branch.Point confirmed = source.wal.backTo(source.logicalSlot);
+        await(
+                thread,
+                "receiving the slot's WAL",
+                Duration.ofSeconds(30),
+                () -> pg.wal != null && confirmed.isPrefixOf(pg.wal));
+        pg.stagedSlot = confirmed.lsn();
+        leave(thread, "fetch slots");
+    }
+
+    @Override
+    public ServerStatus statusOf(Upstream other, Duration timeout) {
+        throw new IllegalStateException("only the REST API queries other servers");
     }
 
     @Override

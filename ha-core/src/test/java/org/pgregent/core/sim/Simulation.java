@@ -209,11 +209,10 @@ final class Simulation {
 
     private void heal(SimCluster cluster) {
         cluster.faults().healAll();
-        cluster.operator().removeUnsupportedFeature();
         cluster.operator().emptyForeignDataDirectories();
         boolean[] resumed = {false};
         cluster.operator().resumeCarefully(() -> resumed[0] = true);
-        while (!resumed[0]) {
+        while (!resumed[0] || cluster.otherSite().isMoving()) {
             cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND);
         }
     }

@@ -60,7 +60,7 @@ class MixedClusterIT {
     }
 
     /**
-     * The cluster has synchronous mode, a physical slot, and a logical slot (which pgregent does not support). The
+     * The cluster has synchronous mode, a physical slot, and a logical slot. The
      * primary must keep running unchanged when pgregent replaces Patroni and when the cluster is resumed.
      */
     @ParameterizedTest
@@ -116,7 +116,6 @@ class MixedClusterIT {
             ctl.run("resume", "--wait");
             OperationsIT.awaitStatusField(harness, "pause", false);
             harness.awaitAllStreaming();
-            harness.awaitInLog(one, "ERROR: slots", "is not supported by this version");
             // Wait longer than ttl. If the agent wrongly stopped PostgreSQL or dropped the slot, it would do so within
             // this time.
             TimeUnit.SECONDS.sleep(TIMERS.ttl() + 5);

@@ -20,16 +20,20 @@ class PostgresVersionsIT {
     private static final String SYNCHRONOUS =
             "{\"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"ANY 1 (*)\"}}}";
 
-    @ParameterizedTest(name = "PostgreSQL {0}")
-    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
-    void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow(int version) throws Exception {
+    static Path binDirOrSkip(int version) {
         Optional<Path> binDir = TestedPostgres.binDir(version);
         if (binDir.isEmpty()) {
             System.out.printf("NOT TESTED: PostgreSQL %d is not installed%n", version);
         }
         assumeTrue(binDir.isPresent(), () -> "PostgreSQL " + version + " is not installed");
+        return binDir.get();
+    }
+
+    @ParameterizedTest(name = "PostgreSQL {0}")
+    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
+    void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow(int version) throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("postgres-" + version, 3, ClusterHarness.SHORT_TTL)
-                .withPostgres(binDir.get())
+                .withPostgres(binDirOrSkip(version))
                 // With primary_start_timeout 0, the agent does not restart a crashed primary, and another node takes
                 // over at once.
                 .withDynamic("primary_start_timeout", 0)

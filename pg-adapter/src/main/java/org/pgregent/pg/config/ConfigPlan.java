@@ -14,9 +14,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
+import org.pgregent.pg.process.PgVersions;
 
 /**
  * The server's configuration files and command line, as computed from the cluster and local settings. Does no I/O.
@@ -39,7 +41,7 @@ public record ConfigPlan(
     /** The include directives of postgresql.conf, which users may specify like parameters. */
     private static final List<String> INCLUDES = List.of("include", "include_dir", "include_if_exists");
 
-    private static final List<String> ROLES = List.of("_primary", "_replica");
+    private static final List<String> ROLES = List.of("_primary", "_replica", "_standby_leader");
 
     /**
      * A dummy primary_conninfo for a standby without a leader. In quorum mode, a standby may vote in a leader election
@@ -47,7 +49,7 @@ public record ConfigPlan(
      * primary_conninfo there is no such attempt, and a restore_command that fails slowly would look like endless
      * replay.
      */
-    private static final String NO_UPSTREAM = "host=/no-leader-to-follow";
+    static final String NO_UPSTREAM = "host=/no-leader-to-follow";
 
     static ConfigPlan of(PostgresSettings settings, PgConfig config, RunAs role, int major) {
         List<String> warnings = new ArrayList<>();
@@ -55,7 +57,7 @@ public record ConfigPlan(
         SortedMap<String, String> parameters = new TreeMap<>(settings.parameters());
         config.parameters().forEach((name, value) -> parameters.put(name.toLowerCase(Locale.ROOT), value));
         parameters.keySet().removeIf(Gucs::isProtected);
-        texts(settings.dynamic().get("parameters" + suffix(role))).forEach((name, value) -> {
+        texts(settings.dynamic().get("parameters" + suffix(settings, role))).forEach((name, value) -> {
             if (Gucs.isProtected(name)) {
                 warnings.add("Role-based config attempted to override protected parameter '" + name + "', ignoring");
             } else {
@@ -65,6 +67,12 @@ public record ConfigPlan(
         if (settings.synchronous().isPresent() && role.upstream().isPresent()) {
             // Make this standby reconnect sooner than the default 5 s: commits on a restarted primary wait for it.
             parameters.putIfAbsent("wal_retrieve_retry_interval", "500ms");
+        }
+        if (settings.replication().feedback()) {
+            parameters.put("hot_standby_feedback", "on");
+        }
+        if (settings.replication().synchronizesSlots() && PgVersions.FAILOVER_SLOTS.isIn(major)) {
+            parameters.put("sync_replication_slots", "on");
         }
         removeMalformed(parameters, warnings::add);
         parameters.putAll(commandLine);
@@ -96,8 +104,8 @@ public record ConfigPlan(
                 warnings);
     }
 
-    private static String suffix(RunAs role) {
-        return role.standby() ? "_replica" : "_primary";
+    private static String suffix(PostgresSettings settings, RunAs role) {
+        return "_" + settings.role(role.standby()).patroniName();
     }
 
     /** Whether the settings have role-specific keys, so that a role change requires rewriting the files. */
@@ -132,7 +140,7 @@ public record ConfigPlan(
             List<String> clusterRules,
             RunAs role,
             Consumer<String> warn) {
-        List<String> ofRole = lines(settings.dynamic().get(key + suffix(role)));
+        List<String> ofRole = lines(settings.dynamic().get(key + suffix(settings, role)));
         if (!ofRole.isEmpty()) {
             return ofRole;
         }
@@ -140,7 +148,7 @@ public record ConfigPlan(
         boolean onlyOthers = ROLES.stream()
                 .anyMatch(other -> !lines(settings.dynamic().get(key + other)).isEmpty());
         if (ofAll.isEmpty() && onlyOthers) {
-            warn.accept("postgresql." + key + suffix(role) + " is not set, and postgresql." + key
+            warn.accept("postgresql." + key + suffix(settings, role) + " is not set, and postgresql." + key
                     + " is not set either: " + key
                     + ".conf keeps its current rules, which may be those of another role; set one of the two");
         }
@@ -155,6 +163,9 @@ public record ConfigPlan(
         boolean byRole = ROLES.stream()
                 .anyMatch(role -> settings.dynamic().containsKey("pg_hba" + role)
                         || texts(settings.dynamic().get("parameters" + role)).containsKey("hba_file"));
+        if (settings.replication().standbyCluster().isPresent()) {
+            return Optional.of("the pg_hba.conf of the standby cluster's source is unknown");
+        }
         boolean otherFile = settings.parameters().containsKey("hba_file")
                 || config.parameters().containsKey("hba_file");
         if (settings.hba().isEmpty() || !config.pgHba().isEmpty() || byRole || otherFile) {
@@ -169,7 +180,9 @@ public record ConfigPlan(
     private static Map<String, String> recovery(
             PostgresSettings settings, PgConfig config, RunAs role, int major, Consumer<String> warn) {
         Map<String, String> lines = new LinkedHashMap<>();
+        Optional<StandbyCluster> standbyCluster = settings.replication().standbyCluster();
         role.upstream().ifPresent(upstream -> {
+            Optional<StandbyCluster> ofSource = standbyCluster.filter(section -> section.isSource(upstream));
             Credentials user = config.authentication().replication();
             lines.put(
                     "primary_conninfo",
@@ -181,7 +194,9 @@ public record ConfigPlan(
                             config.name().value(),
                             Optional.of(config.directories().pgpass().toString()),
                             major));
-            if (FlagKey.USE_SLOTS.in(settings.dynamic())) {
+            if (ofSource.isPresent()) {
+                ofSource.get().slotName().ifPresent(slot -> lines.put("primary_slot_name", slot));
+            } else if (FlagKey.USE_SLOTS.in(settings.dynamic())) {
                 lines.put("primary_slot_name", config.name().slotName());
             }
         });
@@ -192,6 +207,8 @@ public record ConfigPlan(
                 .removeIf(name -> name.startsWith("recovery_target")
                         || List.of("primary_conninfo", "primary_slot_name", "standby_mode")
                                 .contains(name));
+        standbyCluster.ifPresent(section ->
+                own.putAll(section.recoveryParameters(settings.replication().standbyLeader())));
         removeMalformed(own, warn);
         lines.putAll(own);
         if (own.containsKey("restore_command") && settings.votes(config.name())) {
@@ -225,6 +242,15 @@ public record ConfigPlan(
 
     ConfigPlan withParameters(SortedMap<String, String> others, SortedMap<String, String> controlled) {
         return new ConfigPlan(others, controlled, recovery, customConf, hba, ident, warnings);
+    }
+
+    /** Returns a copy that keeps the restore_command and primary_slot_name of the present configuration file. */
+    ConfigPlan keepingWalSources(Map<String, String> inFile) {
+        Map<String, String> lines = new LinkedHashMap<>(recovery);
+        for (String name : List.of("restore_command", "primary_slot_name")) {
+            lines.compute(name, (key, planned) -> inFile.get(key));
+        }
+        return new ConfigPlan(parameters, commandLine, lines, customConf, hba, ident, warnings);
     }
 
     /** Returns a copy in which postgresql.conf includes only the given file, and none of the user's files. */

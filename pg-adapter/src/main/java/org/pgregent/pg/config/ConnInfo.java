@@ -87,12 +87,15 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
         keys.put("user", user.username());
         passfile.ifPresent(file -> keys.put("passfile", file));
         keys.put("host", upstream.host());
-        keys.put("port", Integer.toString(upstream.port()));
+        keys.put("port", upstream.port());
         keys.putAll(KEEPALIVES);
         keys.put("sslmode", "prefer");
         putOptions(keys, user, TLS, major);
         keys.put("application_name", applicationName);
         putOptions(keys, user, LAST, major);
+        if (upstream.addresses().size() > 1) {
+            keys.put("target_session_attrs", "read-write");
+        }
         if (passfile.isEmpty()) {
             keys.remove(KEY_PASSWORD);
         }
@@ -100,12 +103,12 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
     }
 
     /** Returns the connection string for user scripts, in Patroni's key order. PGPASSFILE supplies the password. */
-    public static String forScripts(String database, Credentials user, String host, int port) {
+    public static String forScripts(String database, Credentials user, String host, String port) {
         Map<String, String> keys = new LinkedHashMap<>();
         keys.put("dbname", database);
         keys.put("user", user.username());
         keys.put("host", host);
-        keys.put("port", Integer.toString(port));
+        keys.put("port", port);
         user.options().forEach((key, value) -> {
             // Omit sslpassword, a secret, and require_auth, which the script's libpq may be too old to accept.
             if (!key.equals(KEY_PASSWORD) && !key.equals("require_auth")) {

@@ -13,6 +13,7 @@ import java.util.OptionalLong;
 import java.util.Properties;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
@@ -112,18 +113,21 @@ public final class Connections {
     }
 
     public Connection local(String applicationName, Deadline deadline) throws SQLException {
-        return local(applicationName, deadline, deadline);
+        return local(applicationName, Optional.empty(), deadline, deadline);
     }
 
-    Connection local(String applicationName, Deadline login, Deadline deadline) throws SQLException {
+    /** Connects to the given database, or else to postgresql.database. */
+    Connection local(String applicationName, Optional<String> database, Deadline login, Deadline deadline)
+            throws SQLException {
         Properties properties = properties(localCredentials(users().superuser()), applicationName, login);
         properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
-        return openLocal(config.network().socket(), properties);
+        return openLocal(config.network().socket(), database.orElse(config.database()), properties);
     }
 
     public Connection localReplication(Deadline deadline) throws SQLException {
         return openLocal(
                 config.network().replicationSocket(),
+                config.database(),
                 replicationProperties(localCredentials(users().replication()), deadline));
     }
 
@@ -139,7 +143,7 @@ public final class Connections {
         return needed ? user : CleartextAuth.refuseCleartext(user);
     }
 
-    private Connection openLocal(boolean bySocket, Properties properties) throws SQLException {
+    private Connection openLocal(boolean bySocket, String database, Properties properties) throws SQLException {
         try {
             Optional<Path> socket = onlySocket;
             if (socket.isEmpty() && bySocket) {
@@ -154,19 +158,19 @@ public final class Connections {
             throw new SQLException(
                     "cannot determine the path of PostgreSQL's Unix socket: " + DataDirectory.reason(e), "08001", e);
         }
-        return open(localAddress(), config.database(), properties);
+        return open(List.of(localAddress()), database, properties);
     }
 
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {
         Properties properties = properties(user, config.name().value(), deadline);
         properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
-        return open(new HostAndPort(node.host(), node.port()), node.database(), properties);
+        return open(node.addresses(), node.database(), properties);
     }
 
     /** Opens a replication connection as the replication user, which pg_hba.conf admits wherever it admits standbys. */
-    public Connection replication(HostAndPort node, Deadline deadline) throws SQLException {
+    public Connection replication(Upstream node, Deadline deadline) throws SQLException {
         return open(
-                node,
+                node.addresses(),
                 config.database(),
                 replicationProperties(passwords.remoteUsers().replication(), deadline));
     }
@@ -180,10 +184,15 @@ public final class Connections {
         return properties;
     }
 
-    private Connection open(HostAndPort node, String database, Properties properties) throws SQLException {
-
+    private Connection open(List<HostAndPort> addresses, String database, Properties properties) throws SQLException {
+        if (addresses.size() > 1) {
+            properties.setProperty("targetServerType", "primary");
+            // pgjdbc would otherwise remember each server's role for 10 s, and miss a failover.
+            properties.setProperty("hostRecheckSeconds", "0");
+        }
+        String hosts = addresses.stream().map(HostAndPort::toString).collect(Collectors.joining(","));
         String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
-        return driver.connect("jdbc:postgresql://" + node + "/" + path, properties);
+        return driver.connect("jdbc:postgresql://" + hosts + "/" + path, properties);
     }
 
     private static Properties properties(Credentials user, String applicationName, Deadline deadline) {

@@ -51,15 +51,22 @@ public final class LocalSql {
     }
 
     public <T> T run(String what, Deadline deadline, Work<T> work) throws PostgresException, InterruptedException {
-        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), work);
+        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), Optional.empty(), work);
     }
 
     /** Runs a long operation, such as a checkpoint, that is limited only by the deadline. */
     public <T> T runLong(String what, Deadline limit, Work<T> work) throws PostgresException, InterruptedException {
-        return run(what, limit, Optional.empty(), work);
+        return run(what, limit, Optional.empty(), Optional.empty(), work);
     }
 
-    private <T> T run(String what, Deadline limit, Optional<Connection> fallback, Work<T> work)
+    /** Like {@link #runLong}, in the given database. */
+    public <T> T runIn(String database, String what, Deadline limit, Work<T> work)
+            throws PostgresException, InterruptedException {
+        return run(what, limit, Optional.empty(), Optional.of(database), work);
+    }
+
+    private <T> T run(
+            String what, Deadline limit, Optional<Connection> fallback, Optional<String> database, Work<T> work)
             throws PostgresException, InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
@@ -71,7 +78,7 @@ public final class LocalSql {
             boolean standbyFallback = fallback.isPresent() && standby.getAsBoolean();
             try {
                 opened = connections.local(
-                        "Patroni", standbyFallback ? limit.atMost(STANDBY_CONNECT_TIMEOUT) : limit, limit);
+                        "Patroni", database, standbyFallback ? limit.atMost(STANDBY_CONNECT_TIMEOUT) : limit, limit);
             } catch (SQLException noLogin) {
                 // The heartbeat session must not run this with settings from before the last reload. If the server
                 // refused the login, the postmaster is responsive and has forwarded the SIGHUP to that session. A

@@ -261,13 +261,21 @@ public final class PgConfigFiles {
     }
 
     private ConfigPlan plan(PostgresSettings settings, RunAs role) throws PostgresException {
-        ConfigPlan plan = ConfigPlan.of(settings, config, role, PgVersions.ofDataDirectory(dataDir));
+        int major = PgVersions.ofDataDirectory(dataDir);
+        ConfigPlan plan = ConfigPlan.of(settings, config, role, major);
+        if (settings.replacesNames() && role.standby()) {
+            // A standby leader that is about to be promoted must still be able to fetch the last WAL from its source.
+            plan = plan.keepingWalSources(values());
+        }
         if (settings.synchronous().isPresent()) {
             StandbyNames inFile = StandbyNames.parse(value(STANDBY_NAMES).orElse(""));
             SortedMap<String, String> parameters = new TreeMap<>(plan.parameters());
-            parameters.put(
-                    STANDBY_NAMES,
-                    settings.synchronous().get().after(inFile, role.standby()).toString());
+            StandbyNames names = settings.synchronous().get().after(inFile, role.standby());
+            parameters.put(STANDBY_NAMES, names.toString());
+            if (settings.replication().holdsConsumers() && PgVersions.FAILOVER_SLOTS.isIn(major)) {
+                // Both parameters change together, so every standby in the /sync key has what a consumer has received.
+                parameters.put("synchronized_standby_slots", names.slotNames());
+            }
             plan = plan.withParameters(parameters, plan.commandLine());
         }
         Predicate<String> isReadable = file -> Files.isReadable(base.resolveSibling(file));
@@ -359,7 +367,7 @@ public final class PgConfigFiles {
         Map<String, String> keys = ConnInfo.parse(conninfo);
         String host = keys.getOrDefault("host", "");
         String port = keys.getOrDefault("port", "5432");
-        if (host.isEmpty() || host.contains("/") || !port.matches("\\d{1,5}")) {
+        if (host.isEmpty() || conninfo.equals(ConfigPlan.NO_UPSTREAM) || !Upstream.isValid(host, port)) {
             return Optional.empty();
         }
         Optional<Map<String, String>> ours = value("primary_conninfo").map(ConnInfo::parse);
@@ -368,7 +376,7 @@ public final class PgConfigFiles {
                 && port.equals(ours.get().getOrDefault("port", "5432"));
         String name = same ? conf.upstreamName().orElse(host) : host;
         String database = keys.getOrDefault("dbname", config.database());
-        return Optional.of(new Upstream(new NodeName(name), host, Integer.parseInt(port), database));
+        return Optional.of(new Upstream(new NodeName(name.replace('/', '_')), host, port, database));
     }
 
     public Optional<String> value(String name) {

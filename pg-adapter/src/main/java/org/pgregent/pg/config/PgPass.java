@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig.Credentials;
@@ -100,13 +101,13 @@ public final class PgPass {
         PgConfig.Authentication now = users;
         return Stream.of(now.replication(), now.rewind(), now.superuser())
                 .filter(user -> user.password().isPresent())
-                .map(user -> line(upstream, user))
+                .flatMap(user -> upstream.addresses().stream().map(address -> line(address, user)))
                 .distinct()
                 .collect(Collectors.joining());
     }
 
-    private static String line(Upstream upstream, Credentials user) {
-        return escape(upstream.host()) + ":" + upstream.port() + ":*:" + escape(user.username()) + ":"
+    private static String line(HostAndPort address, Credentials user) {
+        return escape(address.host()) + ":" + address.port() + ":*:" + escape(user.username()) + ":"
                 + escape(user.password().orElseThrow()) + "\n";
     }
 

@@ -176,7 +176,8 @@ public final class ClusterBootstrap {
         environment.put("PGHOST", host);
         environment.put("PGPORT", Integer.toString(port));
         List<String> command = new ArrayList<>(UserCommand.splitArguments(script));
-        command.add(ConnInfo.forScripts(config.database(), passwords.users().superuser(), host, port));
+        command.add(
+                ConnInfo.forScripts(config.database(), passwords.users().superuser(), host, Integer.toString(port)));
         LOG.info("running post_bootstrap");
         Commands.run(command, environment, deadline, line -> LOG.info("post_bootstrap: {}", line))
                 .orThrow();

@@ -15,6 +15,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.ArchiveCommand;
+import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
@@ -71,6 +72,29 @@ final class PendingWalArchiver {
         if (controlData.read(deadline).wasPrimary() && Files.notExists(dataDir.resolve("backup_label"))) {
             archive(true, deadline);
         }
+    }
+
+    /**
+     * Also archives the unfinished segment with the shutdown checkpoint, which PostgreSQL never does. A site that reads
+     * the archive would otherwise be promoted before that record, and this cluster could not follow it.
+     */
+    void archiveOfDemotedPrimary(ControlData controlData) throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(FORMER_PRIMARY_TIMEOUT);
+        ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
+        if (!listing.control().wasPrimary() || Files.exists(dataDir.resolve("backup_label"))) {
+            return;
+        }
+        String segment = listing.get("Latest checkpoint's REDO WAL file");
+        if (listing.control().cleanlyShutDown()
+                && Files.notExists(status().resolve(segment + ".done"))
+                && !setting("archive_mode", deadline).equals("off")) {
+            try {
+                AtomicFiles.write(status().resolve(segment + ".ready"), "", AtomicFiles.modeIn(dataDir));
+            } catch (IOException e) {
+                throw new PostgresException("cannot mark " + segment + " for archiving: " + DataDirectory.reason(e), e);
+            }
+        }
+        archive(false, deadline);
     }
 
     private void archive(boolean becomesStandby, Deadline deadline) throws InterruptedException {

@@ -18,6 +18,7 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.ProgramOptions.Program;
+import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConnInfo;
@@ -83,7 +84,8 @@ public final class PgRewind {
     }
 
     /** Runs pg_rewind on the stopped server, then restores the configuration files that pg_rewind overwrote. */
-    void run(List<String> options, Upstream leader, Deadline deadline) throws PostgresException, InterruptedException {
+    void run(List<String> options, Upstream leader, boolean mustChange, Deadline deadline)
+            throws PostgresException, InterruptedException {
         int major = PgVersions.ofDataDirectory(config.dataDir());
         passwords.write(leader);
         awaitCheckpoint(leader, deadline);
@@ -118,6 +120,10 @@ public final class PgRewind {
                 dataDirectory.rewound();
             }
             result.orThrow();
+            if (mustChange && result.outputTail().contains("on the same timeline")) {
+                throw new PostgresException("this node and " + leader.name()
+                        + " wrote different WAL under the same timeline number, which pg_rewind cannot repair");
+            }
         } catch (PostgresException e) {
             throw damaged || copying.get()
                     ? new PostgresException(
@@ -183,9 +189,13 @@ public final class PgRewind {
     }
 
     /** Archives a former primary's pending WAL, which it would lose when it follows the leader without a rewind. */
-    public void archiveBeforeFollowing(PgConfigFiles.RunAs role, ControlData controlData)
+    public void archiveBeforeFollowing(PostgresSettings settings, PgConfigFiles.RunAs role, ControlData controlData)
             throws PostgresException, InterruptedException {
-        if (role.upstream().isPresent()) {
+        if (settings.role(role.standby()) == Role.STANDBY_LEADER) {
+            // Once its last segment is archived, this server must never write to that segment again.
+            files.makeStandby();
+            walArchiver.archiveOfDemotedPrimary(controlData);
+        } else if (role.upstream().isPresent()) {
             walArchiver.archiveOfFormerPrimary(controlData);
         }
     }
@@ -222,7 +232,12 @@ public final class PgRewind {
         PgConfigFiles.RunAs standby = PgConfigFiles.RunAs.standbyOf(Optional.of(leader));
         // Write the standby configuration first: pg_rewind uses its restore_command to fetch missing WAL.
         files.prepare(settings, standby, deadline);
-        run(settings.options(Program.REWIND), leader, deadline);
+        // Within a cluster, the DCS keeps timeline numbers unique. Two sites share no DCS and may pick the same number.
+        run(
+                settings.options(Program.REWIND),
+                leader,
+                settings.replication().standbyCluster().isPresent(),
+                deadline);
         files.write(settings, standby, deadline);
     }
 

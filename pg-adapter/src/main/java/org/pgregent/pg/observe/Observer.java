@@ -185,9 +185,14 @@ public final class Observer {
     private ReplayedTimeline.Corrected wal(String postmasterId, ProbeRow row, Deadline deadline) {
         boolean timelineUncertain =
                 row.role() == Role.REPLICA && row.receiverStatus().isEmpty();
-        return timelineUncertain
+        ReplayedTimeline.Corrected found = timelineUncertain
                 ? replayedTimeline.correct(postmasterId, row.wal(), deadline)
                 : replayedTimeline.remember(postmasterId, row.wal());
+        boolean notStreaming =
+                row.role() == Role.REPLICA && !row.receiverStatus().equals(Optional.of("streaming"));
+        return notStreaming
+                ? new ReplayedTimeline.Corrected(replayedTimeline.withNewestTimeline(found.wal()), found.certain())
+                : found;
     }
 
     /**

@@ -100,7 +100,7 @@ public record ProbeRow(
                        (SELECT array_agg(ARRAY[slot_name::text, slot_type, active::text, restart_lsn::text,
                                (xmin IS NOT NULL OR catalog_xmin IS NOT NULL)::text, (LOST)::text, temporary::text,
                                (pg_identify_object_as_address('pg_database'::regclass, datoid, 0)).object_names[1],
-                               plugin::text, (FAILOVER)::text, (SYNCED)::text])
+                               plugin::text, (FAILOVER)::text, (SYNCED)::text, confirmed_flush_lsn::text, catalog_xmin::text])
                           FROM pg_get_replication_slots()) AS slots,
                        (SELECT array_agg(ARRAY[name, setting, vartype, unit, CASE WHEN pending_restart THEN
                                  coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = lower(g.name)
@@ -211,7 +211,9 @@ public record ProbeRow(
                     lsn(row[3]),
                     yes(row[4]),
                     yes(row[5]),
-                    yes(row[6])));
+                    yes(row[6]),
+                    lsn(row[11]),
+                    Optional.ofNullable(row[12]).map(Long::parseLong)));
         }
         return slots;
     }

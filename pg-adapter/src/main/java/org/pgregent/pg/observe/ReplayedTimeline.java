@@ -49,6 +49,10 @@ public final class ReplayedTimeline {
         return new Corrected(wal, true);
     }
 
+    Wal withNewestTimeline(Wal wal) {
+        return wal.withNewestTimeline(histories.newest().filter(wal.timeline().orElseThrow()::isBefore));
+    }
+
     /** Returns the WAL position with the replayed timeline, if that can be determined. Never lowers the timeline. */
     Corrected correct(String postmasterId, Wal wal, Deadline deadline) {
         if (!histories.hasHistoryAfter(wal.timeline().orElseThrow())) {

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedSet;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
@@ -88,6 +89,20 @@ public final class SkippedTimelines {
         } catch (IOException e) {
             LOG.debug("Cannot list the timeline history files in {}", wal, e);
             return true;
+        }
+    }
+
+    /** Returns the highest timeline that has a history file. A standby fetches these files before it replays the timeline. */
+    Optional<Timeline> newest() {
+        try {
+            return histories().stream()
+                    .map(file -> file.getFileName().toString())
+                    .filter(name -> name.matches("(?!0{8})[0-9A-F]{8}\\.history"))
+                    .map(name -> new Timeline(Long.parseLong(name.substring(0, 8), 16)))
+                    .findFirst();
+        } catch (IOException e) {
+            LOG.debug("Cannot list the timeline history files in {}", wal, e);
+            return Optional.empty();
         }
     }
 

@@ -9,7 +9,6 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
-import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
@@ -18,6 +17,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Connections;
+import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.postgresql.PGConnection;
@@ -48,8 +48,11 @@ public final class TimelineCheck {
     /** A timeline and LSN. On a former primary, {@code record} is the start of the WAL record ending at that LSN. */
     record Position(Timeline timeline, Lsn lsn, Optional<Lsn> record) {}
 
-    /** @param open whether the server accepts connections; otherwise pg_control and the WAL are read */
-    public Divergence compare(boolean open, Upstream leader, Deadline deadline)
+    /**
+     * @param open whether the server accepts connections; otherwise pg_control and the WAL are read
+     * @param mayBeStandby whether the other server may stay in recovery, as it can for a standby cluster
+     */
+    public Divergence compare(boolean open, Upstream leader, boolean mayBeStandby, Deadline deadline)
             throws PostgresException, InterruptedException {
         Optional<Position> local = open ? Optional.of(ownPosition(deadline)) : onDisk(deadline);
         if (local.isEmpty()) {
@@ -57,10 +60,10 @@ public final class TimelineCheck {
         }
         Position mine = local.get();
         Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(new HostAndPort(leader.host(), leader.port()), limit);
+        try (Connection connection = connections.replication(leader, limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
-            return compare(mine, statement, leader, deadline);
+            return compare(mine, statement, leader, mayBeStandby, deadline);
         } catch (SQLException e) {
             throw Connections.failure("cannot compare timelines with " + leader.name(), e);
         }
@@ -73,7 +76,7 @@ public final class TimelineCheck {
      */
     public void requireSameCluster(Upstream other, Optional<String> recordedId, Deadline deadline)
             throws PostgresException, InterruptedException {
-        String remoteId = systemIdOf(other, deadline);
+        String remoteId = identify(other, deadline).systemId();
         if (!controlData.exists()) {
             return;
         }
@@ -91,15 +94,28 @@ public final class TimelineCheck {
         }
     }
 
-    private String systemIdOf(Upstream other, Deadline deadline) throws PostgresException {
+    /** The result of IDENTIFY_SYSTEM, and the server's role. */
+    public record Identity(String systemId, Timeline timeline, Lsn flushed, boolean inRecovery) {}
+
+    private static Identity identify(Statement statement) throws SQLException {
+        // Detect recovery by transaction_read_only, because a replication connection accepts SHOW but not SELECT.
+        boolean inRecovery = "on".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+        try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
+            row.next();
+            return new Identity(
+                    row.getString("systemid"),
+                    new Timeline(row.getLong("timeline")),
+                    Lsn.parse(row.getString("xlogpos")),
+                    inRecovery);
+        }
+    }
+
+    public Identity identify(Upstream other, Deadline deadline) throws PostgresException {
         Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(new HostAndPort(other.host(), other.port()), limit);
+        try (Connection connection = connections.replication(other, limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
-            try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
-                row.next();
-                return row.getString("systemid");
-            }
+            return identify(statement);
         } catch (SQLException e) {
             throw Connections.failure(
                     "cannot open a replication connection to " + other.name() + " at " + other.host() + ":"
@@ -108,31 +124,32 @@ public final class TimelineCheck {
         }
     }
 
-    private Divergence compare(Position mine, Statement statement, Upstream leader, Deadline deadline)
+    private Divergence compare(
+            Position mine, Statement statement, Upstream leader, boolean mayBeStandby, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
-        if (inRecovery(statement)) {
+        Identity other = identify(statement);
+        if (other.inRecovery() && !mayBeStandby) {
             LOG.info("Cannot compare timelines with the leader {} yet: it is still in recovery", leader.name());
             return Divergence.UNKNOWN;
         }
-        String systemId;
-        Timeline timeline;
-        Lsn flushed;
-        try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
-            row.next();
-            systemId = row.getString("systemid");
-            timeline = new Timeline(row.getLong("timeline"));
-            flushed = Lsn.parse(row.getString("xlogpos"));
-        }
+        String systemId = other.systemId();
+        Timeline timeline = other.timeline();
         String own = controlData.read(deadline).systemId().value();
         if (!own.equals(systemId)) {
             throw new PostgresException(leader.name() + " has the system identifier " + systemId + ", this node " + own
                     + ": they do not belong to one cluster");
         }
+        if (other.inRecovery() && !mine.timeline().isBefore(timeline)) {
+            // A standby that is not on a later timeline may just lag. In a planned move, it still needs this node's
+            // WAL.
+            LOG.info("Not comparing timelines with {}: it is a standby and not on a later timeline", leader.name());
+            return Divergence.NONE;
+        }
         List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
         Divergence found = divergence(mine, timeline, history);
         if (found == Divergence.NONE
                 && mine.record().isPresent()
-                && hasOwnWal(mine, flushed, history, statement, deadline)) {
+                && hasOwnWal(mine, other.flushed(), history, statement, deadline)) {
             found = Divergence.DIVERGED;
         }
         LOG.info(
@@ -207,14 +224,6 @@ public final class TimelineCheck {
         }
     }
 
-    private static boolean inRecovery(Statement statement) throws SQLException {
-        // Detect recovery by transaction_read_only, because a replication connection accepts SHOW but not SELECT.
-        try (ResultSet row = statement.executeQuery("SHOW transaction_read_only")) {
-            row.next();
-            return "on".equals(row.getString(1));
-        }
-    }
-
     private static List<HistoryLine> history(Statement statement, Timeline timeline) throws SQLException {
         try (ResultSet row = statement.executeQuery("TIMELINE_HISTORY " + timeline)) {
             row.next();
@@ -234,11 +243,8 @@ public final class TimelineCheck {
         try (Connection connection = connections.localReplication(limit);
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, limit);
-            try (ResultSet row = statement.executeQuery("IDENTIFY_SYSTEM")) {
-                row.next();
-                return new Position(
-                        new Timeline(row.getLong("timeline")), Lsn.parse(row.getString("xlogpos")), Optional.empty());
-            }
+            Identity own = identify(statement);
+            return new Position(own.timeline(), own.flushed(), Optional.empty());
         } catch (SQLException e) {
             throw Connections.failure(
                     "cannot query the timeline of the local PostgreSQL (as user "

@@ -61,17 +61,11 @@ public final class MigrationCheck {
                 .map(why -> "in the dynamic configuration, " + why)
                 .ifPresent(obstacles::add);
         Settings settings = Settings.from(config, shortestTtl);
-        List<String> unsupported = settings.unsupported();
-        unsupported.forEach(
-                key -> obstacles.add(key + " in the dynamic configuration is not supported yet, so no node would"
-                        + " become leader: remove it with patronictl edit-config, or postpone the migration"));
         WatchdogConfig watchdog = WatchdogSection.read(file);
         if (watchdog.mode() == WatchdogConfig.Mode.REQUIRED) {
             watchdog.timingProblem(settings).ifPresent(obstacles::add);
         }
-        settings.warnings().stream()
-                .filter(warning -> unsupported.isEmpty() || !warning.startsWith(String.join(", ", unsupported)))
-                .forEach(hints::add);
+        hints.addAll(settings.warnings());
         SchemaCheck.ignoredInDynamic(document).forEach(problem -> hints.add(problem.line()));
     }
 

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.LogicalSlots;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
@@ -15,6 +16,7 @@ final class CandidatesJson {
     private CandidatesJson() {}
 
     static List<Map<String, Object>> of(Cycle cycle) {
+        LogicalSlots slots = LogicalSlots.of(cycle.cluster(), cycle.settings());
         return cycle.cluster().members().stream()
                 .map(member -> {
                     Optional<String> reason = ineligibilityReason(member, cycle);
@@ -22,9 +24,27 @@ final class CandidatesJson {
                     json.put("name", member.name().value());
                     json.put("eligible", reason.isEmpty());
                     json.put("because", reason.orElseGet(() -> eligibilityReason(member, cycle)));
+                    if (!slots.names().isEmpty() && !cycle.cluster().isLeader(member.name())) {
+                        json.put("slots_ready", slots.notReadyOn(member).isEmpty());
+                        json.put("slots", describeSlots(member, slots.notReadyOn(member), cycle));
+                    }
                     return json;
                 })
                 .toList();
+    }
+
+    private static String describeSlots(MemberView member, List<String> notReady, Cycle cycle) {
+        if (notReady.isEmpty()) {
+            return "its logical slots are ready";
+        }
+        String cause = !member.runsPgregent()
+                ? ", as far as is known: Patroni does not report on them"
+                : !LogicalSlots.areKeptBy(cycle.cluster(), member.name(), member.tags())
+                        ? ", because of the tag nofailover or nostream"
+                        : member.tags().replicateFrom().isPresent()
+                                ? "; PostgreSQL synchronizes no failover slots to a cascading standby"
+                                : "";
+        return "its logical slots " + notReady + " are not ready" + cause;
     }
 
     private static Optional<String> ineligibilityReason(MemberView member, Cycle cycle) {
@@ -41,17 +61,9 @@ final class CandidatesJson {
         if (cycle.failsafeBars(member.name())) {
             return Optional.of("it is not listed in the /failsafe key");
         }
-        return unsupportedModeReason(member, cycle)
-                .or(() -> Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings())
-                        .map(objection -> "it is " + objection.memberPhrase()))
+        return Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings())
+                .map(objection -> "it is " + objection.memberPhrase())
                 .or(() -> unavailabilityReason(member, cycle));
-    }
-
-    private static Optional<String> unsupportedModeReason(MemberView member, Cycle cycle) {
-        String modes = String.join(", ", cycle.settings().unsupported());
-        return modes.isEmpty() || !member.runsPgregent()
-                ? Optional.empty()
-                : Optional.of(modes + " in the dynamic configuration is not supported by its pgregent version");
     }
 
     /** Returns why the member was unavailable when it was last queried. Applies only while there is no leader. */

@@ -6,7 +6,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.HistoryEntry;
@@ -60,7 +59,7 @@ public final class ClusterJson {
         Optional<Upstream> address = member.asUpstream();
         address.ifPresent(at -> {
             json.put("host", at.host());
-            json.put("port", at.port());
+            json.put("port", at.addresses().get(0).port());
         });
         COPIED.stream()
                 .filter(member.fields()::containsKey)
@@ -75,13 +74,7 @@ public final class ClusterJson {
     }
 
     private static String leader(ClusterView cluster) {
-        boolean standby = configured(cluster, "standby_cluster")
-                .filter(value -> value instanceof Map<?, ?> map
-                        && Stream.of("host", "port", "restore_command")
-                                .anyMatch(key -> map.get(key) != null
-                                        && !map.get(key).toString().isEmpty()))
-                .isPresent();
-        return standby ? "standby_leader" : "leader";
+        return cluster.isStandbyCluster() ? "standby_leader" : "leader";
     }
 
     private static String follower(MemberView member, ClusterView cluster) {

@@ -3,7 +3,6 @@ package org.pgregent.launcher.rest;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -17,6 +16,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -109,23 +109,17 @@ public final class ConfigApi {
     private static Optional<Reply> refusal(
             Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean authenticated) {
         DynamicConfig former = before.map(Versioned::value).orElse(new DynamicConfig(Map.of()));
-        Optional<String> privilegedKey =
-                authenticated ? Optional.empty() : changedPrivilegedKey(former.document(), after.document(), "");
-        if (privilegedKey.isPresent()) {
-            return Optional.of(Reply.text(
-                    403,
-                    ("%s allows running arbitrary programs as the PostgreSQL user, so changing it requires authentication:"
-                                    + " set restapi.authentication on this node first. Nothing was changed")
-                            .formatted(privilegedKey.get())));
+        Map<String, Object> compared = new LinkedHashMap<>(former.document());
+        if (after.section(StandbyCluster.KEY).isEmpty()) {
+            // Promoting a standby cluster removes its restore_command, which cannot make a node run a new program.
+            compared.remove(StandbyCluster.KEY);
         }
-        // Reject newly enabled features that this version does not support: most of them would prevent a failover.
-        List<String> added = Settings.newlyUnsupported(former, after);
-        return added.isEmpty()
-                ? Optional.empty()
-                : Optional.of(Reply.text(
-                        422,
-                        "%s: not supported by this version of pgregent. Nothing was changed"
-                                .formatted(String.join(", ", added))));
+        return (authenticated ? Optional.<String>empty() : changedPrivilegedKey(compared, after.document(), ""))
+                .map(key -> Reply.text(
+                        403,
+                        ("%s allows running arbitrary programs as the PostgreSQL user, so changing it requires authentication:"
+                                        + " set restapi.authentication on this node first. Nothing was changed")
+                                .formatted(key)));
     }
 
     private static Optional<String> changedPrivilegedKey(Map<?, ?> before, Map<?, ?> after, String at) {

@@ -11,7 +11,7 @@ import org.pgregent.launcher.rest.status.NodeStatus;
 
 /**
  * Decides whether a health check returns 200 or 503. The path is matched by substring, in a fixed order, because
- * existing load balancer configurations rely on that. /standby-leader always returns 503 (not supported).
+ * existing load balancer configurations rely on that.
  */
 final class HealthRules {
 
@@ -22,7 +22,7 @@ final class HealthRules {
 
     static int status(String path, Map<String, String> query, NodeStatus node) {
         if (path.contains("standby_leader") || path.contains("standby-leader")) {
-            return UNAVAILABLE;
+            return code(isStandbyLeader(node));
         }
         if (path.contains("leader")) {
             return code(isLeader(node));
@@ -42,7 +42,7 @@ final class HealthRules {
             return isReplica(query, node);
         }
         if (path.contains("read-only") && !path.contains("sync") && !path.contains("quorum")) {
-            return takesClients(node) || isReplica(query, node);
+            return leadsForReads(node) || isReplica(query, node);
         }
         if (path.contains("health")) {
             return node.isRunning();
@@ -54,8 +54,8 @@ final class HealthRules {
             case "/quorum" -> ofQuorum && isReplica(query, node);
             case "/async", "/asynchronous" -> !synchronous && !ofQuorum && isReplica(query, node);
             case "/read-only-sync", "/read-only-synchronous" ->
-                takesClients(node) || synchronous && isReplica(query, node);
-            case "/read-only-quorum" -> takesClients(node) || ofQuorum && isReplica(query, node);
+                leadsForReads(node) || synchronous && isReplica(query, node);
+            case "/read-only-quorum" -> leadsForReads(node) || ofQuorum && isReplica(query, node);
             default -> false;
         };
     }
@@ -63,13 +63,21 @@ final class HealthRules {
     /** Returns whether this node holds the leader key, even if PostgreSQL is still being promoted. */
     private static boolean isLeader(NodeStatus node) {
         if (!node.dcsFresh() && node.paused()) {
-            return node.role() == Role.PRIMARY;
+            return node.role() == Role.PRIMARY || node.role() == Role.STANDBY_LEADER;
         }
         return node.lock();
     }
 
     private static boolean takesClients(NodeStatus node) {
-        return isLeader(node) && !node.sync().holdsClients();
+        return isLeader(node) && !node.standbyCluster() && !node.sync().holdsClients();
+    }
+
+    private static boolean isStandbyLeader(NodeStatus node) {
+        return isLeader(node) && node.standbyCluster() && node.role() == Role.STANDBY_LEADER;
+    }
+
+    private static boolean leadsForReads(NodeStatus node) {
+        return takesClients(node) || isStandbyLeader(node);
     }
 
     private static boolean isReplica(Map<String, String> query, NodeStatus node) {

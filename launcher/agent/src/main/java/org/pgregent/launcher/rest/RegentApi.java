@@ -1,13 +1,21 @@
 package org.pgregent.launcher.rest;
 
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.StandbyCluster;
+import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
+import org.pgregent.core.port.Postgres;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.launcher.rest.RestApi.Reply;
 import org.pgregent.launcher.rest.metrics.DecisionCounts;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings;
@@ -22,7 +30,10 @@ final class RegentApi {
 
     static final String EVENTS = "/regent/events";
 
+    private static final Duration SOURCE_TIMEOUT = Duration.ofSeconds(3);
+
     private final StatusBoard board;
+    private final Postgres postgres;
     private final Clock clock;
     private final AccessControl access;
     private final Meters meters;
@@ -33,11 +44,13 @@ final class RegentApi {
     RegentApi(
             NodeName name,
             StatusBoard board,
+            Postgres postgres,
             Clock clock,
             AccessControl access,
             Meters meters,
             Function<Cycle, NodeStatus> status) {
         this.board = board;
+        this.postgres = postgres;
         this.clock = clock;
         this.access = access;
         this.meters = meters;
@@ -76,8 +89,37 @@ final class RegentApi {
                                 leaderChanges.last(),
                                 clock.monotonicNanos()));
             case "/regent/decisions" -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
-            default -> Reply.text(404, "unknown path; use /regent/explain, /regent/decisions or " + EVENTS);
+            case "/regent/source" -> Reply.json(200, Map.of("source", source(status)));
+            default ->
+                Reply.text(404, "unknown path; use /regent/explain, /regent/decisions, /regent/source or " + EVENTS);
         };
+    }
+
+    /** Queries each server that standby_cluster names, so that an operator can check them before a promotion. */
+    private List<Map<String, Object>> source(Supplier<NodeStatus> status) {
+        return board.last().flatMap(cycle -> cycle.settings().standbyCluster()).flatMap(StandbyCluster::source).stream()
+                .flatMap(source -> source.addresses().stream().map(address -> {
+                    Map<String, Object> json = new LinkedHashMap<>();
+                    json.put("address", address.toString());
+                    try {
+                        Postgres.ServerStatus server = postgres.statusOf(
+                                new Upstream(source.name(), address.host(), address.port(), source.database()),
+                                SOURCE_TIMEOUT);
+                        json.put("accepts_writes", server.primary());
+                        json.put(
+                                "bytes_not_received",
+                                status.get()
+                                        .postgres()
+                                        .wal()
+                                        .position()
+                                        .orElse(Lsn.ZERO)
+                                        .behind(server.position()));
+                    } catch (PostgresException e) {
+                        json.put("error", String.valueOf(e.getMessage()));
+                    }
+                    return json;
+                }))
+                .toList();
     }
 
     String metrics(NodeStatus status) {

@@ -102,6 +102,7 @@ public final class RestApi {
         this.regentApi = new RegentApi(
                 local.name(),
                 board,
+                postgres,
                 clock,
                 access,
                 meters,

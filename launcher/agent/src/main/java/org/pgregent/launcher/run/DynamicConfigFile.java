@@ -48,6 +48,13 @@ public final class DynamicConfigFile {
      * the running agent does not need the file.
      */
     void save(StatusBoard.Cycle cycle) {
+        if (cycle.node()
+                .runningTask()
+                .filter(task -> task.kind().acceptsNoClients())
+                .isPresent()) {
+            // A clone or pg_rewind replaces the file with another server's, which may belong to another site.
+            written = Optional.empty();
+        }
         Optional<Map<String, Object>> now = cycle.cluster()
                 .config()
                 .map(config -> config.value().document())

@@ -91,7 +91,11 @@ final class ServiceRegistration implements AutoCloseable {
         if (registry.isPresent()) {
             update(
                     MemberFields.state(cycle.node()),
-                    MemberFields.role(cycle.node().postgres()).patroniName(),
+                    cycle.settings()
+                            .roleOf(
+                                    MemberFields.role(cycle.node().postgres()),
+                                    cycle.cluster().isLeader(cycle.node().name()))
+                            .patroniName(),
                     cycle.settings().ttl());
         }
     }

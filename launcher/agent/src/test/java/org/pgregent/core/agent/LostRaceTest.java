@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.lang.reflect.Proxy;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
@@ -12,7 +13,13 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.GuardView;
+import org.pgregent.core.model.LeaseView;
+import org.pgregent.core.model.Membership;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.PeerAnswers;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
@@ -86,11 +93,25 @@ class LostRaceTest {
                 new PendingRequests(waker));
         CycleBudget budget = new CycleBudget(clock, () -> WriteRight.NONE);
         budget.begin(settings, CALL);
+        NodeView node = new NodeView(
+                new NodeName("n1"),
+                Tags.NONE,
+                NodeView.Bootstrap.NONE,
+                PostgresView.of(PostgresView.DataDir.PRESENT, PostgresView.Process.STOPPED),
+                LeaseView.NONE,
+                GuardView.ABSENT,
+                Optional.empty(),
+                PeerAnswers.NONE,
+                false,
+                Optional.empty(),
+                false,
+                List.of(),
+                Membership.NONE);
         try (LogCapture log = new LogCapture()) {
             assertThat(executor.run(
                             new Action.AcquireLeadership(),
                             new ActionExecutor.Context(
-                                    ClusterView.UNKNOWN, settings, new DynamicConfig(Map.of()), budget)))
+                                    ClusterView.UNKNOWN, node, settings, new DynamicConfig(Map.of()), budget)))
                     .isFalse();
             assertThat(log.lines()).singleElement().asString().startsWith("Could not take out TTL lock");
         }

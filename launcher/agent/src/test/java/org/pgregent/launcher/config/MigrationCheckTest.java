@@ -28,7 +28,7 @@ class MigrationCheckTest {
     }
 
     @Test
-    void listsEachBlockingKeyOfTheFileAndTheDcs() throws ConfigException {
+    void listsEachBlockingKey() throws ConfigException {
         MigrationCheck check = check(
                 Map.of("citus", Map.of("group", 0), "watchdog", Map.of("mode", "required", "device", "/dev/else")));
         check.found(Map.of(
@@ -36,9 +36,7 @@ class MigrationCheckTest {
                 Map.of("host", "far"),
                 "slots",
                 Map.of("events", Map.of("database", "d", "plugin", "pgoutput"))));
-        assertThat(check.obstacles())
-                .map(MigrationCheckTest::key)
-                .containsExactly("citus.group", "watchdog.device", "standby_cluster", "slots.events");
+        assertThat(check.obstacles()).map(MigrationCheckTest::key).containsExactly("citus.group", "watchdog.device");
         assertThat(check.hints()).isEmpty();
     }
 

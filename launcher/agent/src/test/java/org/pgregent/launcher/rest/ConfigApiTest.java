@@ -7,6 +7,7 @@ import ch.qos.logback.classic.Logger;
 import java.lang.reflect.Proxy;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -171,20 +172,19 @@ class ConfigApiTest {
     }
 
     @Test
-    void aModeThatWouldLeaveTheClusterWithoutALeaderIsRefused() throws Exception {
+    void anUnauthenticatedCallerCannotSetACommandInStandbyCluster() throws Exception {
         store("{\"ttl\": 30}");
-        Reply refused = api.patch(Map.of("ttl", 40, "standby_cluster", Map.of("host", "far")), true);
-        assertThat(refused.status()).isEqualTo(422);
-        assertThat(refused.body()).startsWith("standby_cluster: ").endsWith("Nothing was changed");
-        assertThat(api.put(Map.of("slots", Map.of("kept", Map.of("type", "logical"))), true)
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), false)
                         .body())
-                .startsWith("slots.kept (logical): ");
+                .contains("requires authentication");
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
-
-        store("{\"ttl\": 30, \"standby_cluster\": {\"host\": \"far\"}}");
-        assertThat(api.patch(Map.of("ttl", 40), true).status())
-                .as("an existing unsupported setting does not block other changes")
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), true)
+                        .status())
                 .isEqualTo(200);
+        assertThat(api.patch(Collections.singletonMap("standby_cluster", null), false)
+                        .status())
+                .isEqualTo(200);
+        assertThat(stored()).doesNotContain("standby_cluster");
     }
 
     @Test

@@ -105,7 +105,8 @@ class HealthRulesTest {
                 false,
                 Optional.empty(),
                 SyncStatus.NONE,
-                FailsafeStatus.OFF);
+                FailsafeStatus.OFF,
+                false);
 
         assertThat(List.of("/primary", "/leader", "/read-only", "/replica"))
                 .allSatisfy(path -> assertThat(statusCode(path, unlocked)).isEqualTo(503));

@@ -92,7 +92,8 @@ class StatusJsonTest {
                 false,
                 Optional.empty(),
                 SyncStatus.NONE,
-                FailsafeStatus.OFF);
+                FailsafeStatus.OFF,
+                false);
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(Json.spaced(StatusJson.of(stopped)))
@@ -150,6 +151,7 @@ class StatusJsonTest {
                 unguarded,
                 planned,
                 SyncStatus.NONE,
-                FailsafeStatus.OFF);
+                FailsafeStatus.OFF,
+                false);
     }
 }

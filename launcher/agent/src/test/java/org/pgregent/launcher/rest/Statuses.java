@@ -55,7 +55,8 @@ public final class Statuses {
                 false,
                 Optional.empty(),
                 SyncStatus.NONE,
-                FailsafeStatus.OFF);
+                FailsafeStatus.OFF,
+                false);
     }
 
     public static NodeStatus replica() {
@@ -90,7 +91,8 @@ public final class Statuses {
                 false,
                 Optional.empty(),
                 SyncStatus.NONE,
-                FailsafeStatus.OFF);
+                FailsafeStatus.OFF,
+                false);
     }
 
     static Replica row(String name) {

@@ -9,7 +9,6 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
-import org.pgregent.core.model.Settings;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.Cluster.SharedConfig;
 import org.pgregent.launcher.ctl.client.ClusterState;
@@ -92,7 +91,6 @@ final class EditConfigCommand extends CtlCommand {
         if (!quiet) {
             showDiff(old.lines().toList(), next.lines().toList());
         }
-        warn(before.document(), after);
         boolean fromStdin = apply.or(() -> replace).filter("-"::equals).isPresent();
         if (fromStdin && !force) {
             terminal().println("Use --force option to apply changes");
@@ -105,16 +103,6 @@ final class EditConfigCommand extends CtlCommand {
             terminal().println("Configuration changed");
         }
         return 0;
-    }
-
-    /** Warns about new settings that pgregent does not support. They are allowed, as the cluster may run Patroni. */
-    private void warn(Map<String, Object> before, Map<String, Object> after) {
-        List<String> added = Settings.newlyUnsupported(new DynamicConfig(before), new DynamicConfig(after));
-        if (!added.isEmpty()) {
-            terminal()
-                    .printError("Warning: this version of pgregent does not support " + String.join(", ", added)
-                            + ". A running primary keeps running, but no other pgregent node can take over from it.");
-        }
     }
 
     private Optional<String> defaultScope() {

@@ -94,7 +94,8 @@ final class ExplainCommand extends CtlCommand {
                 response.get("candidates"),
                 each -> each.get("name")
                         + (Boolean.TRUE.equals(each.get("eligible")) ? ": yes, " : ": no, ")
-                        + each.get("because"));
+                        + each.get("because")
+                        + (each.containsKey("slots") ? "; " + each.get("slots") : ""));
         return 0;
     }
 

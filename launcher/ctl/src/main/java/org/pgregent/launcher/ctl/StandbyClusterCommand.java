@@ -2,9 +2,12 @@ package org.pgregent.launcher.ctl;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
@@ -39,6 +42,11 @@ abstract class StandbyClusterCommand extends CtlCommand {
 
     abstract Map<String, Object> change() throws CtlException;
 
+    /** Returns what the user should know before confirming. */
+    List<String> warnings(Member leader) throws CtlException {
+        return List.of();
+    }
+
     @Override
     final int run() throws CtlException {
         Map<String, Object> change = change();
@@ -51,22 +59,28 @@ abstract class StandbyClusterCommand extends CtlCommand {
         }
         terminal().println("Current cluster topology");
         terminal().println(new MemberTable(state).list(Format.pretty, false));
+        if (!force) {
+            warnings(leader).forEach(warning -> terminal().printError("Warning: " + warning));
+        }
         if (!force && !terminal().confirm("Are you sure you want to " + verb + " " + state.scope() + " cluster?")) {
             throw new CtlException("Aborted cluster " + noun);
         }
-        sendPatch(leader, change, "Failed to " + verb + " " + state.scope() + " cluster: ");
+        sendPatch(cluster, leader, change, "Failed to " + verb + " " + state.scope() + " cluster: ");
+        if (state.paused()) {
+            terminal().printError("Warning: the cluster is paused, so the " + noun + " waits for 'regentctl resume'");
+        }
         awaitCompletion(cluster);
         terminal().println(new MemberTable(cluster.state()).list(Format.pretty, false));
         return 0;
     }
 
-    private void sendPatch(Member leader, Map<String, Object> change, String errorPrefix) throws CtlException {
+    private void sendPatch(Cluster cluster, Member leader, Map<String, Object> change, String errorPrefix)
+            throws CtlException {
         String url = MemberSelection.api(leader);
         try {
-            rejectPgregent(url);
             Answer answer =
                     connector().api().send("PATCH", url + "/config", Optional.of(change), MemberApi.SHORT_TIMEOUT);
-            if (!answer.isOk()) {
+            if (!answer.isOk() && !(answer.body().contains("requires authentication") && patchInDcs(cluster, change))) {
                 // The message prefix is repeated on purpose, because patronictl also prints it twice.
                 throw new CtlException(errorPrefix + errorPrefix + "/config PATCH " + answer.describe());
             }
@@ -75,15 +89,27 @@ abstract class StandbyClusterCommand extends CtlCommand {
         }
     }
 
-    /** Throws if the leader runs pgregent, which does not support standby clusters: no leader would be elected. */
-    private void rejectPgregent(String url) throws IOException, CtlException {
-        Answer answer = connector().api().get(url + "/regent/explain");
-        boolean runsPgregent = answer.isOk()
-                && Json.object(answer.body())
-                        .filter(document -> document.containsKey("changes"))
-                        .isPresent();
-        if (runsPgregent || answer.status() == 403) {
-            throw new CtlException("pgregent does not support standby clusters yet: nothing was changed");
+    /** An agent accepts a restore_command only from an authenticated caller. Whoever may write to the DCS is one. */
+    private boolean patchInDcs(Cluster cluster, Map<String, Object> change) throws CtlException {
+        Optional<Cluster.SharedConfig> before = connector().apiUrl().isPresent() ? Optional.empty() : cluster.config();
+        return before.isPresent()
+                && cluster.updateConfig(
+                        before.get(),
+                        DynamicPatch.applied(new DynamicConfig(before.get().document()), change)
+                                .document());
+    }
+
+    /** Returns the role that the leader really has. The one in the member list follows from the configuration alone. */
+    private String reportedRole(Member leader) throws CtlException {
+        try {
+            return Json.object(connector()
+                            .api()
+                            .get(MemberSelection.api(leader) + "/patroni")
+                            .body())
+                    .map(status -> String.valueOf(status.get("role")))
+                    .orElse("unknown");
+        } catch (IOException e) {
+            return "unknown (" + FailureMessages.of(e) + ")";
         }
     }
 
@@ -92,9 +118,10 @@ abstract class StandbyClusterCommand extends CtlCommand {
         while (true) {
             terminal().sleep(Duration.ofSeconds(1));
             ClusterState now = cluster.state();
-            String role = now.leader().map(Member::role).orElse("None");
+            String role = now.leader().isPresent() ? reportedRole(now.leader().get()) : "None";
             String state = now.leader().flatMap(member -> member.text("state")).orElse("None");
-            if (role.equals(leaderAfter) && (state.equals("running") || state.equals("streaming"))) {
+            if (role.equals(leaderAfter.equals("leader") ? "primary" : leaderAfter)
+                    && List.of("running", "streaming", "in archive recovery").contains(state)) {
                 terminal().printTimestamped("cluster is successfully " + verb + "d");
                 return;
             }

@@ -151,19 +151,6 @@ class OwnCommandsTest {
                 .isEqualTo("Error: Config modification aborted due to concurrent changes\n");
     }
 
-    /**
-     * {@code demote-cluster} must be refused if the members run pgregent. pgregent cannot run a standby cluster yet, so
-     * the command would leave the cluster without a leader.
-     */
-    @Test
-    void demoteClusterIsRefusedForPgregentAgents() throws Exception {
-        CtlFixture fixture = newFixture();
-        fixture.answers(Map.of("GET /regent/explain", List.of(200, Map.of("name", "n0", "changes", List.of()))));
-        CtlInProcess.Result result = fixture.run("", "demote-cluster", "--host", "10.1.0.1", "--force");
-        assertThat(result.stderr()).contains("does not support standby clusters yet: nothing was changed");
-        assertThat(fixture.requests).noneMatch(request -> request.contains("PATCH"));
-    }
-
     @Test
     void editConfigReadsAYamlFile(@TempDir Path directory) throws IOException {
         Path file = Files.writeString(directory.resolve("change.yml"), "ttl: 40\nslots: null\n");

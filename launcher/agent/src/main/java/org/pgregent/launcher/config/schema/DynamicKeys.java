@@ -25,7 +25,6 @@ final class DynamicKeys {
     }
 
     private static List<Key.Builder> drafts() {
-        String noLeader = "standby clusters are not supported yet, so this node does not become leader while it is set";
         List<Key.Builder> drafts = new ArrayList<>(List.of(
                 Key.of(NumberKey.TTL, "seconds until the leader key expires unless it is renewed; at least 20"),
                 Key.of(NumberKey.LOOP_WAIT, "seconds between HA cycles; at least 1"),
@@ -56,6 +55,9 @@ final class DynamicKeys {
                 Key.of(
                         FlagKey.SYNCHRONOUS_MODE_STRICT,
                         "block commits while no synchronous standby is available, instead of falling back to asynchronous replication"),
+                Key.of(
+                        FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS,
+                        "in synchronous mode on PostgreSQL 17 and later, send changes to the consumers of failover slots only after the synchronous standbys have them"),
                 Key.of(NumberKey.SYNCHRONOUS_NODE_COUNT, "number of standbys that must confirm each commit"),
                 Key.of(
                         FlagKey.FAILSAFE_MODE,
@@ -68,8 +70,8 @@ final class DynamicKeys {
                 key(
                         Kind.MAP,
                         "slots",
-                        "permanent replication slots, such as `barman: {type: physical}`; logical slots and"
-                                + " `cluster_type: standby` are not supported yet, and no node becomes leader while one is configured"),
+                        "permanent replication slots, such as `barman: {type: physical}` or `events: {database: app, plugin: pgoutput}`;"
+                                + " a physical slot may have `cluster_type: primary` or `standby`, and a logical slot `failover: true`"),
                 key(Kind.MAP, "permanent_slots", "legacy name of slots"),
                 key(Kind.MAP, "permanent_replication_slots", "legacy name of slots"),
                 key(
@@ -77,12 +79,11 @@ final class DynamicKeys {
                         "ignore_slots",
                         "replication slots that are never dropped, each matched by one or more of name, type, database and plugin"),
                 key(
-                                Kind.MAP,
-                                "standby_cluster",
-                                "remote cluster to replicate from: host, port, primary_slot_name,"
-                                        + " create_replica_methods, restore_command, archive_cleanup_command,"
-                                        + " recovery_min_apply_delay")
-                        .refused(noLeader),
+                        Kind.MAP,
+                        "standby_cluster",
+                        "remote cluster to replicate from: host, port, primary_slot_name,"
+                                + " create_replica_methods, restore_command, archive_cleanup_command,"
+                                + " recovery_min_apply_delay"),
                 Key.of(FlagKey.USE_SLOTS, "maintain a replication slot for each member")));
         drafts.addAll(PostgresKeys.shared());
         drafts.forEach(Key.Builder::reloads);

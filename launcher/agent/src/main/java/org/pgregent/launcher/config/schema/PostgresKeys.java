@@ -9,7 +9,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.Predicate;
-import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
@@ -155,14 +154,13 @@ public final class PostgresKeys {
         builders.add(key(Kind.LIST, "postgresql.pg_ident", "complete contents of pg_ident.conf")
                 .reloads());
         for (String role : ROLES) {
-            UnaryOperator<Key.Builder> use = builder -> role.equals("standby_leader")
-                    ? builder.noEffect("standby clusters are not supported yet, so no node has this role")
-                    : builder.reloads();
-            builders.add(use.apply(key(
-                    Kind.MAP, "postgresql.parameters_" + role, "overrides entries of parameters in the role " + role)));
-            builders.add(use.apply(key(Kind.LIST, "postgresql.pg_hba_" + role, "replaces pg_hba in the role " + role)));
-            builders.add(
-                    use.apply(key(Kind.LIST, "postgresql.pg_ident_" + role, "replaces pg_ident in the role " + role)));
+            builders.addAll(reloading(
+                    key(
+                            Kind.MAP,
+                            "postgresql.parameters_" + role,
+                            "overrides entries of parameters in the role " + role),
+                    key(Kind.LIST, "postgresql.pg_hba_" + role, "replaces pg_hba in the role " + role),
+                    key(Kind.LIST, "postgresql.pg_ident_" + role, "replaces pg_ident in the role " + role)));
         }
         builders.addAll(
                 reloading(

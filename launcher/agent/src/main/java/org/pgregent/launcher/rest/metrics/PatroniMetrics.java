@@ -101,7 +101,10 @@ public final class PatroniMetrics {
                 "patroni_xlog_location",
                 "Current location of the Postgres transaction log, 0 if this node is not the leader.",
                 pg.isPrimary() ? pg.wal().written().map(Lsn::bytes).orElse(0L) : 0);
-        text.gauge("patroni_standby_leader", "Value is 1 if this node is the standby_leader, 0 otherwise.", false);
+        text.gauge(
+                "patroni_standby_leader",
+                "Value is 1 if this node is the standby_leader, 0 otherwise.",
+                node.role() == Role.STANDBY_LEADER);
         text.gauge(
                 "patroni_replica", "Value is 1 if this node is a replica, 0 otherwise.", node.role() == Role.REPLICA);
         text.gauge(

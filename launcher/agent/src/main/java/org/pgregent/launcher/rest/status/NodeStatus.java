@@ -48,7 +48,8 @@ public record NodeStatus(
         boolean unguarded,
         Optional<RestartPlan> plannedRestart,
         SyncStatus sync,
-        FailsafeStatus failsafe) {
+        FailsafeStatus failsafe,
+        boolean standbyCluster) {
 
     /** Builds the status from the last HA cycle, {@code cycle}, which is empty until the first cycle has run. */
     public static NodeStatus of(
@@ -66,6 +67,7 @@ public record NodeStatus(
         // Prefer the tags of the last HA cycle, because a reload may have changed them since startup.
         Tags tags = cycle.map(p -> p.node().tags()).orElse(local.tags());
         FailsafeStatus failsafe = cycle.map(p -> FailsafeStatus.of(p, nowNanos)).orElse(FailsafeStatus.OFF);
+        Role role = postgres.role().orElseGet(() -> MemberFields.role(postgres));
         return new NodeStatus(
                 local.scope(),
                 local.name(),
@@ -73,7 +75,8 @@ public record NodeStatus(
                 MemberFields.published(tags),
                 postgres,
                 state(cycle, postgres),
-                postgres.role().orElseGet(() -> MemberFields.role(postgres)),
+                cycle.map(p -> p.settings().roleOf(role, cluster.isLeader(local.name())))
+                        .orElse(role),
                 failsafe.leads()
                         || cycle.map(p -> leads(p, local.name(), fresh, nowNanos))
                                 .orElse(false),
@@ -92,12 +95,12 @@ public record NodeStatus(
                                                 .guardTried()
                                                 .isPresent()
                                 || p.node().postgres().dataDir() == DataDir.INACCESSIBLE
-                                || p.failsafeBars(local.name())
-                                || isBarred(p))
+                                || p.failsafeBars(local.name()))
                         .orElse(false),
                 cycle.flatMap(p -> p.decision().memory().restart().planned()),
                 SyncStatus.of(cycle, postgres, fresh),
-                failsafe);
+                failsafe,
+                cycle.flatMap(p -> p.settings().standbyCluster()).isPresent());
     }
 
     private static String state(Optional<Cycle> cycle, PostgresView postgres) {
@@ -109,12 +112,6 @@ public record NodeStatus(
                         postgres.process() == Process.RUNNING
                                 ? "running"
                                 : postgres.isStopped() ? "stopped" : "starting");
-    }
-
-    /** Returns whether this node may not become leader because the cluster uses an unsupported setting. */
-    private static boolean isBarred(Cycle cycle) {
-        return !cycle.settings().unsupported().isEmpty()
-                && !cycle.decision().memory().leader().ledBeforeUnsupportedMode();
     }
 
     /**

@@ -1,0 +1,286 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.FieldSource;
+import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+
+/** Tests standby clusters with the commands of docs/two-sites.md. The sites are two scopes in one etcd. */
+@Tag("long")
+@Timeout(900)
+class TwoSitesIT {
+
+    @TempDir
+    Path directory;
+
+    private ExternalDcs dcs;
+    private ClusterHarness harness;
+    private DocPage page;
+    private List<DemoNode> east;
+    private List<DemoNode> west;
+
+    /** Starts the primary site, and configures the second site without starting it. */
+    private void startEast(String name, Path binDir, LocalCluster.Timers timers) throws Exception {
+        dcs = new EtcdClusterIT().open(directory);
+        harness = ClusterHarness.create(name, 4, timers).withPostgres(binDir).withDcs(dcs.section(), dcs.settings());
+        east = harness.nodes().subList(0, 2);
+        west = harness.nodes().subList(2, 4);
+        page = new DocPage("two-sites.md", harness, binDir, directory)
+                .withHosts("east1,east2", east)
+                .withHosts("west1,west2", west);
+        Map<String, Object> fromPage =
+                ClusterHarness.section(ClusterHarness.section(page.yaml("bootstrap:"), "bootstrap"), "dcs");
+        editWest(dynamic -> dynamic.putAll(fromPage));
+        Files.copy(east.get(0).configFile(), directory.resolve("east.yml"));
+        Files.copy(west.get(0).configFile(), directory.resolve("west.yml"));
+        start(east);
+        awaitSite(east, "/primary");
+        page.run("slots.west");
+        for (DemoNode node : east) {
+            harness.awaitValue(node, "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'west'");
+        }
+        harness.startWriters();
+    }
+
+    private void editWest(Consumer<Map<String, Object>> change) throws IOException {
+        for (DemoNode node : west) {
+            harness.edit(node, config -> {
+                config.put("scope", "west");
+                change.accept(ClusterHarness.section(ClusterHarness.section(config, "bootstrap"), "dcs"));
+                return config;
+            });
+        }
+    }
+
+    @AfterEach
+    void stop() throws Exception {
+        try {
+            if (harness != null) {
+                harness.close();
+            }
+        } finally {
+            if (dcs != null) {
+                dcs.close();
+            }
+        }
+    }
+
+    @ParameterizedTest(name = "PostgreSQL {0}")
+    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
+    void movesThePrimaryToTheOtherSiteAndBackWithoutLosingARowOrCloning(int version) throws Exception {
+        startEast("sites-" + version, PostgresVersionsIT.binDirOrSkip(version), ClusterHarness.SHORT_TTL);
+        start(west);
+        DemoNode standbyLeader = awaitReplication(east, west);
+        assertThat(harness.status(standbyLeader, "/primary")).contains(503);
+        CtlProgram.Result refused = CtlProgram.viaDcs(standbyLeader, "n\n", "promote-cluster");
+        assertThat(refused.stderr()).contains("still accepts writes", "Aborted cluster promotion");
+        List<Object> before = dataDirectories();
+
+        page.run("east.yml demote-cluster");
+        assertThat(page.run("west.yml promote-cluster", "y\n")).doesNotContain("Warning");
+        DemoNode demoted = awaitReplication(west, east);
+        assertThat(SwitchoverIT.missingRows(harness, awaitSite(west, "/primary")))
+                .isEmpty();
+        harness.awaitValue(
+                demoted, "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = 'west')");
+
+        page.run("west.yml demote-cluster");
+        awaitReplication(east, west);
+        assertThat(SwitchoverIT.missingRows(harness, awaitSite(east, "/primary")))
+                .isEmpty();
+        assertThat(dataDirectories()).isEqualTo(before);
+        for (DemoNode node : harness.nodes()) {
+            assertThat(harness.logOf(node)).doesNotContain("running pg_rewind");
+        }
+    }
+
+    @Test
+    void survivesFailoversAtBothSitesAndTheLossOfThePrimarySite() throws Exception {
+        startEast("sites-failover", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        start(west);
+        DemoNode first = awaitReplication(east, west);
+
+        assertThat(SwitchoverIT.requestHandover(
+                        harness, first, "/switchover", SwitchoverIT.switchoverBody(first, other(west, first))))
+                .startsWith("200 ");
+        DemoNode second = awaitReplication(east, west);
+        assertThat(second).isNotEqualTo(first);
+
+        harness.killAgentAndPostgres(second);
+        awaitSite(List.of(first), "/standby-leader");
+        harness.start(second);
+        awaitReplication(east, west);
+
+        // The primary's own standby misses WAL that the other site receives, so that site diverges at the failover.
+        DemoNode primary = awaitSite(east, "/primary");
+        DemoNode standby = other(east, primary);
+        harness.terminate(standby);
+        harness.execute(primary, "CREATE TABLE lost ()");
+        harness.awaitValue(second, "SELECT count(*) FROM lost");
+        harness.killAgentAndPostgres(primary);
+        harness.start(standby);
+        awaitSite(List.of(standby), "/primary");
+        harness.start(primary);
+        awaitReplication(east, west);
+        assertThat(harness.awaitValue(second, "SELECT to_regclass('lost') IS NULL"))
+                .isEqualTo("t");
+
+        for (DemoNode node : east) {
+            harness.killAgentAndPostgres(node);
+        }
+        assertThat(page.run("west.yml promote-cluster", "y\n")).contains("cannot be reached");
+        awaitSite(west, "/primary");
+        harness.start(standby);
+        awaitSite(List.of(standby), "/health");
+        page.run("east.yml demote-cluster");
+        harness.start(primary);
+        awaitReplication(west, east);
+    }
+
+    @Test
+    void replicatesFromAnArchiveAloneAndIsPromotedByPatch() throws Exception {
+        startEast("sites-archive", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        DemoNode primary = awaitSite(east, "/primary");
+        Path archive = primary.directory().resolve("archive");
+        edit(
+                primary,
+                "-p",
+                "archive_mode=on",
+                "-p",
+                "archive_timeout=2",
+                "-p",
+                "archive_command=mkdir -p %1$s && cp %%p %1$s/new && mv %1$s/new %1$s/%%f".formatted(archive));
+        harness.await(
+                "a pending restart", () -> harness.getJson(primary, "/patroni").containsKey("pending_restart"));
+        assertThat(SwitchoverIT.request(primary, "POST", "/restart", "{}")).startsWith("200 ");
+        String restore = "cp " + archive + "/%f %p";
+        editWest(dynamic -> ClusterHarness.section(dynamic, "standby_cluster").put("restore_command", restore));
+        start(west);
+        DemoNode leader = awaitReplication(east, west);
+
+        edit(
+                leader,
+                "-s",
+                "standby_cluster.host=null",
+                "-s",
+                "standby_cluster.port=null",
+                "-s",
+                "standby_cluster.primary_slot_name=null");
+        harness.awaitValue(leader, "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver)");
+        awaitNewRow(primary, west);
+        harness.killAgentAndPostgres(leader);
+        DemoNode next = awaitSite(List.of(other(west, leader)), "/standby-leader");
+        awaitNewRow(primary, List.of(next));
+
+        LogicalSlotsIT.patch(
+                primary, "{\"standby_cluster\": {\"host\": \"127.0.0.1\", \"port\": " + next.postgresPort() + "}}");
+        awaitSite(east, "/standby-leader");
+        String end = harness.awaitValue(primary, "SELECT checkpoint_lsn FROM pg_control_checkpoint()");
+        harness.awaitValue(next, "SELECT 1 WHERE pg_last_wal_replay_lsn() > '" + end + "'");
+        LogicalSlotsIT.patch(next, "{\"standby_cluster\": null}");
+        harness.start(leader);
+        awaitReplication(west, east);
+        assertThat(SwitchoverIT.missingRows(harness, next)).isEmpty();
+    }
+
+    @Test
+    void aStandbyClusterMigratesFromPatroniOneAgentAtATimeAndBack() throws Exception {
+        startEast("sites-mixed", TestedPostgres.binDir(), MixedClusterIT.TIMERS);
+        // Patroni takes one port for all hosts, and these hosts differ only in their ports.
+        int port = awaitSite(east, "/primary").postgresPort();
+        editWest(dynamic ->
+                ClusterHarness.section(dynamic, "standby_cluster").putAll(Map.of("host", "127.0.0.1", "port", port)));
+        try (MixedAgents agents =
+                new MixedAgents(harness, new PatroniCtl(directory.resolve("ctl"), "west", dcs), west)) {
+            for (int step = 0; step < 4; step++) {
+                DemoNode standby = other(west, awaitReplication(east, west));
+                agents.replace(standby);
+                awaitReplication(east, west);
+                agents.ctl().switchOver(harness, standby);
+                assertThat(awaitReplication(east, west)).isEqualTo(standby);
+            }
+            west.forEach(node -> assertThat(harness.writer(node).acks()).isEmpty());
+        }
+    }
+
+    private static void edit(DemoNode node, String... changes) throws IOException, InterruptedException {
+        CtlProgram.Result result = CtlProgram.viaDcs(
+                node,
+                "",
+                Stream.concat(Stream.of("edit-config", "--force"), Stream.of(changes))
+                        .toArray(String[]::new));
+        assertThat(result.exit()).as(result.stderr()).isZero();
+    }
+
+    private void start(List<DemoNode> site) throws IOException, InterruptedException {
+        for (DemoNode node : site) {
+            harness.start(node);
+        }
+    }
+
+    private static DemoNode other(List<DemoNode> site, DemoNode node) {
+        return site.get(1 - site.indexOf(node));
+    }
+
+    /** Waits until one node passes the health check and the others stream from it. Returns that node. */
+    private DemoNode awaitSite(List<DemoNode> site, String healthCheck) throws Exception {
+        AtomicReference<DemoNode> leader = new AtomicReference<>();
+        harness.await(healthCheck + " at one site, with its standby streaming", () -> {
+            for (DemoNode node : site) {
+                if (harness.status(node, healthCheck).equals(Optional.of(200))
+                        && (site.size() == 1
+                                || harness.query(
+                                                other(site, node),
+                                                "SELECT sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+                                        .equals(Optional.of("" + node.postgresPort())))) {
+                    leader.set(node);
+                }
+            }
+            return leader.get() != null;
+        });
+        return leader.get();
+    }
+
+    /** Waits until a new row reaches all nodes of the standby cluster. Returns the standby leader. */
+    private DemoNode awaitReplication(List<DemoNode> primarySite, List<DemoNode> standbySite) throws Exception {
+        awaitNewRow(awaitSite(primarySite, "/primary"), standbySite);
+        return awaitSite(standbySite, "/standby-leader");
+    }
+
+    private void awaitNewRow(DemoNode primary, List<DemoNode> standbys) throws Exception {
+        long now = System.nanoTime();
+        harness.awaitWritesOn(primary, now);
+        DirectWriter.Ack row = harness.writer(primary).firstAfter(now).orElseThrow();
+        for (DemoNode node : standbys) {
+            harness.awaitValue(
+                    node, "SELECT 1 FROM acks WHERE node = '%s' AND number = %d".formatted(row.node(), row.number()));
+        }
+    }
+
+    /** Returns the time at which each data directory was filled. A new base backup would change it. */
+    private List<Object> dataDirectories() throws IOException {
+        List<Object> times = new ArrayList<>();
+        for (DemoNode node : harness.nodes()) {
+            times.add(Files.getLastModifiedTime(node.dataDir().resolve("PG_VERSION")));
+        }
+        return times;
+    }
+}

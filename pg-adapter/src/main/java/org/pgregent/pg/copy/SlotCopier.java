@@ -1,0 +1,313 @@
+package org.pgregent.pg.copy;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Upstream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.Connections;
+import org.pgregent.pg.config.LocalSql;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PgPass;
+import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.Deadline;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Copies logical replication slots from the primary to a standby. Creating the slot on the standby is no substitute,
+ * because it would begin at the standby's current position and not at the consumer's.
+ *
+ * <p>Each slot is staged in {@code pg_replslot/NAME.tmp}, along with the WAL and the snapshot that decoding needs and
+ * the standby lacks. PostgreSQL removes such a directory at startup, and pg_rewind does too, so no stale copy survives.
+ */
+public final class SlotCopier {
+
+    private static final Logger LOG = LoggerFactory.getLogger(SlotCopier.class);
+
+    private static final String STAGED = ".tmp";
+
+    /** The slot's only file. It is staged last, so that it marks a complete copy. */
+    private static final String STATE = "state";
+
+    /** The offset of restart_lsn in the state file (ReplicationSlotOnDisk in slot.c), unchanged since PostgreSQL 9.4. */
+    private static final int RESTART_LSN_OFFSET = 96;
+
+    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
+    private static final int TIMELINE_DIGITS = 8;
+    private static final int CHUNK_BYTES = 1 << 20;
+    private static final Duration CATCH_UP_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration POLL = Duration.ofMillis(50);
+
+    /** Each copy costs a restart, so a slot that keeps breaking is copied at most this often within {@link #COPY_PERIOD}. */
+    private static final int COPIES_MAX = 5;
+
+    private static final Duration COPY_PERIOD = Duration.ofHours(1);
+
+    private final Path dataDir;
+    private final LocalSql sql;
+    private final Connections connections;
+    private final PgPass passwords;
+    private final Map<String, List<Deadline>> recentCopies = new HashMap<>();
+
+    public SlotCopier(Path dataDir, LocalSql sql, Connections connections, PgPass passwords) {
+        this.dataDir = dataDir;
+        this.sql = sql;
+        this.connections = connections;
+        this.passwords = passwords;
+    }
+
+    /** Stages the slots for {@link #install}. Throws only if none of them could be staged. */
+    public void fetch(Upstream primary, List<String> names, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        long free = Long.parseLong(local(
+                "SELECT current_setting('max_replication_slots')::int - count(*) FROM pg_replication_slots", deadline));
+        List<String> failures = new ArrayList<>();
+        PgConfig.Credentials user = passwords.remoteUsers().rewind();
+        try (Connection connection = connections.remote(primary, user, deadline);
+                Statement statement = connection.createStatement()) {
+            for (String name : names) {
+                try {
+                    if (free <= 0) {
+                        throw new PostgresException("all replication slots are in use; raise max_replication_slots");
+                    }
+                    stage(statement, name, deadline);
+                    free--;
+                } catch (PostgresException | IOException e) {
+                    discard(dataDir.resolve("pg_replslot").resolve(name + STAGED));
+                    failures.add("cannot copy logical slot '" + name + "': " + e.getMessage());
+                }
+            }
+        } catch (SQLException e) {
+            throw Connections.failure(
+                    "cannot read logical slots from " + primary.name() + " as user " + user
+                            + ", who needs a pg_hba.conf entry and the privileges for pg_rewind",
+                    e);
+        }
+        if (failures.size() == names.size()) {
+            throw new PostgresException(String.join("; ", failures));
+        }
+        failures.forEach(LOG::warn);
+    }
+
+    private void stage(Statement primary, String name, Deadline deadline)
+            throws SQLException, IOException, PostgresException, InterruptedException {
+        List<Deadline> copies = recentCopies.computeIfAbsent(name, first -> new ArrayList<>());
+        copies.removeIf(Deadline::hasPassed);
+        if (copies.size() >= COPIES_MAX) {
+            throw new PostgresException("it was copied " + COPIES_MAX + " times within an hour, and each copy was lost;"
+                    + " check max_slot_wal_keep_size and PostgreSQL's log");
+        }
+        // Read the file first, so that the position is at least the one in the file. A slot's name needs no quoting.
+        byte[] state = read(primary, "pg_replslot/" + name + "/" + STATE, 0);
+        String ofSlot = " FROM pg_replication_slots WHERE NOT pg_is_in_recovery() AND slot_name = '" + name + "'";
+        String confirmed = LocalSql.text(primary, "SELECT confirmed_flush_lsn" + ofSlot);
+        if (confirmed == null || state.length < RESTART_LSN_OFFSET + Long.BYTES) {
+            throw new PostgresException("the leader is not a primary or does not have this slot");
+        }
+        warnIfPluginIsNotAllowed(name, LocalSql.text(primary, "SELECT plugin" + ofSlot), deadline);
+        awaitWal(Lsn.parse(confirmed), deadline.atMost(CATCH_UP_TIMEOUT));
+        Path staged = dataDir.resolve("pg_replslot").resolve(name + STAGED);
+        discard(staged);
+        Files.createDirectory(staged);
+        Files.setPosixFilePermissions(staged, Files.getPosixFilePermissions(staged.getParent()));
+        Lsn restart =
+                new Lsn(ByteBuffer.wrap(state).order(ByteOrder.nativeOrder()).getLong(RESTART_LSN_OFFSET));
+        // Without the snapshot, decoding would skip the transactions that were open at restart_lsn.
+        String snapshot = restart.toString().replace('/', '-') + ".snap";
+        download(primary, "pg_logical/snapshots/" + snapshot, staged.resolve(snapshot));
+        for (String segment : missingSegments(primary, restart, deadline)) {
+            if (!download(primary, "pg_wal/" + segment, staged.resolve(segment))) {
+                throw new PostgresException("the primary has just removed WAL segment " + segment);
+            }
+        }
+        AtomicFiles.write(staged.resolve(STATE), state, AtomicFiles.modeIn(dataDir));
+        copies.add(Deadline.in(COPY_PERIOD));
+    }
+
+    /** Since the minor releases of August 2026, a server loads only the output plug-ins that it is told to trust. */
+    private void warnIfPluginIsNotAllowed(String name, String plugin, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        String allowed = local("SELECT current_setting('output_plugin_libraries', true)", deadline);
+        if (allowed != null && !List.of(allowed.split("[\\s,\"]+")).contains(plugin)) {
+            LOG.warn(
+                    "Logical slot '{}' cannot be read after a promotion of this node: add {} to output_plugin_libraries",
+                    name,
+                    plugin);
+        }
+    }
+
+    /** A slot that is ahead of this standby's WAL would skip changes if the standby were promoted. */
+    private void awaitWal(Lsn confirmed, Deadline deadline) throws PostgresException, InterruptedException {
+        while (confirmed.isAfter(
+                Lsn.parse(local("SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())", deadline)))) {
+            deadline.pause(POLL);
+            deadline.require("waiting until this standby has received the WAL up to " + confirmed);
+        }
+    }
+
+    /** Lists the primary's segments from restart_lsn on that this standby has replayed and removed, or never had. */
+    private List<String> missingSegments(Statement primary, Lsn restart, Deadline deadline)
+            throws SQLException, IOException, PostgresException, InterruptedException {
+        long size = Long.parseLong(local("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'", deadline));
+        String first = segmentNumber(restart, size);
+        String current = segmentNumber(Lsn.parse(local("SELECT pg_last_wal_replay_lsn()", deadline)), size);
+        List<String> missing = new ArrayList<>();
+        try (ResultSet rows = primary.executeQuery("SELECT pg_ls_dir('pg_wal', true, false)")) {
+            while (rows.next()) {
+                String file = rows.getString(1);
+                String number = SEGMENT.matcher(file).matches() ? file.substring(TIMELINE_DIGITS) : "";
+                if (number.compareTo(first) >= 0
+                        && number.compareTo(current) < 0
+                        && Files.notExists(dataDir.resolve("pg_wal").resolve(file))) {
+                    missing.add(file);
+                }
+            }
+        }
+        // Leave as much space again, because a full disk would stop this standby.
+        long needed = 2 * size * missing.size();
+        for (Path directory : List.of(dataDir, dataDir.resolve("pg_wal"))) {
+            if (Files.getFileStore(directory).getUsableSpace() < needed) {
+                throw new PostgresException(
+                        "its WAL needs %d MB of free space in %s; free up space, or let the consumer catch up"
+                                .formatted(needed >> 20, directory));
+            }
+        }
+        return missing;
+    }
+
+    private static String segmentNumber(Lsn position, long size) {
+        return "%08X%08X".formatted(position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / size);
+    }
+
+    /** Copies a file of the primary in pieces, because the agent's heap is small. Returns false if it does not exist. */
+    private boolean download(Statement primary, String path, Path target)
+            throws SQLException, IOException, InterruptedException {
+        long offset = 0;
+        for (byte[] chunk = read(primary, path, 0); chunk.length > 0; chunk = read(primary, path, offset)) {
+            if (Thread.interrupted()) {
+                throw new InterruptedException("copying " + path);
+            }
+            Files.write(target, chunk, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+            offset += chunk.length;
+        }
+        if (offset > 0) {
+            Files.setPosixFilePermissions(target, AtomicFiles.modeIn(dataDir));
+            AtomicFiles.sync(target);
+        }
+        return offset > 0;
+    }
+
+    private static byte[] read(Statement primary, String path, long offset) throws SQLException {
+        try (PreparedStatement query =
+                primary.getConnection().prepareStatement("SELECT coalesce(pg_read_binary_file(?, ?, ?, true), '')")) {
+            query.setString(1, path);
+            query.setLong(2, offset);
+            query.setLong(3, CHUNK_BYTES);
+            try (ResultSet row = query.executeQuery()) {
+                row.next();
+                return row.getBytes(1);
+            }
+        }
+    }
+
+    private String local(String query, Deadline deadline) throws PostgresException, InterruptedException {
+        return sql.run("querying this standby", deadline, statement -> LocalSql.text(statement, query));
+    }
+
+    private static List<Path> list(Path directory) throws IOException {
+        try (Stream<Path> entries = Files.list(directory)) {
+            return entries.sorted().toList();
+        }
+    }
+
+    private static void discard(Path staged) throws PostgresException {
+        try {
+            if (Files.exists(staged)) {
+                Files.deleteIfExists(staged.resolve(STATE));
+                for (Path file : list(staged)) {
+                    Files.delete(file);
+                }
+                Files.delete(staged);
+            }
+        } catch (IOException e) {
+            throw new PostgresException("cannot remove " + staged + ": " + DataDirectory.reason(e), e);
+        }
+    }
+
+    /**
+     * Turns the staged copies into slots of the stopped standby. A copy is left out if PostgreSQL would refuse to start
+     * with it, and a failure is only logged: no slot is worth a standby that stays down.
+     */
+    public static void install(Path dataDir, Map<String, String> parameters) {
+        try {
+            List<Path> entries = list(dataDir.resolve("pg_replslot"));
+            List<Path> staged = entries.stream()
+                    .filter(entry -> entry.toString().endsWith(STAGED))
+                    .toList();
+            long free = Conversions.integer(parameters.getOrDefault("max_replication_slots", "0"), "")
+                            .orElse(0L)
+                    - (entries.size() - staged.size());
+            for (Path copy : staged) {
+                Path slot = copy.resolveSibling(copy.getFileName().toString().replace(STAGED, ""));
+                if (Files.exists(copy.resolve(STATE))
+                        && Files.notExists(slot)
+                        && "logical".equals(parameters.get("wal_level"))
+                        && free-- > 0) {
+                    install(dataDir, copy, slot);
+                }
+            }
+        } catch (IOException e) {
+            LOG.warn(
+                    "Starting without the copied logical slots, which cannot be installed: {}",
+                    DataDirectory.reason(e));
+        }
+    }
+
+    private static void install(Path dataDir, Path copy, Path slot) throws IOException {
+        for (Path file : list(copy)) {
+            String name = file.getFileName().toString();
+            if (SEGMENT.matcher(name).matches()) {
+                // The primary archives this segment, so a standby with archive_mode=always must not.
+                AtomicFiles.write(
+                        dataDir.resolve("pg_wal/archive_status").resolve(name + ".done"),
+                        "",
+                        AtomicFiles.modeIn(dataDir));
+                move(file, dataDir.resolve("pg_wal").resolve(name));
+            } else if (!name.equals(STATE)) {
+                move(file, dataDir.resolve("pg_logical/snapshots").resolve(name));
+            }
+        }
+        move(copy, slot);
+        LOG.info("Logical replication slot '{}' copied", slot.getFileName());
+    }
+
+    /** Moves a file atomically, even if pg_wal is on another file system. */
+    private static void move(Path from, Path to) throws IOException {
+        Path draft = Files.isDirectory(from)
+                ? from
+                : Files.move(from, to.resolveSibling(to.getFileName() + ".new"), StandardCopyOption.REPLACE_EXISTING);
+        AtomicFiles.sync(draft);
+        Files.move(draft, to, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFiles.sync(to.getParent());
+    }
+}
