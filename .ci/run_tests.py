@@ -41,6 +41,8 @@ RUNS_MAX = 3
 CLASS_MINUTES_MAX = 35  # Only against hangs: longer than any @Timeout, which reports where a test waits.
 GATE_MINUTES = 20
 SUITES = ["gate", "long", "bad-days", "versions", "containers", "kubernetes"]
+# These tests start clusters on each version of PostgreSQL by themselves.
+ON_EVERY_VERSION = {"PostgresVersionsIT", "LogicalSlotsIT", "TwoSitesIT"}
 
 # Debian 12 ships PostgreSQL 15. The default suite also tests the newest version; --all tests the other versions too.
 NEWEST_POSTGRES = [18]
@@ -98,7 +100,7 @@ class TestClass:
             return "kubernetes"
         if "InContainers" in self.simple or self.simple == "BareMachineIT":
             return "containers"
-        return "versions" if self.simple == "PostgresVersionsIT" else "long"
+        return "versions" if self.simple in ON_EVERY_VERSION else "long"
 
 
 def integration_tests():

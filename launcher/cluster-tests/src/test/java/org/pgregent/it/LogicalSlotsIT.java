@@ -146,9 +146,11 @@ class LogicalSlotsIT {
     /** The consumer is stopped, so the slot is older than the standby, which lacks the WAL that decoding needs. */
     @Test
     void aStandbyThatJoinsLaterCopiesTheSlotWithItsWal() throws Exception {
-        try (ClusterHarness harness = ClusterHarness.create("logical-late", 3, ClusterHarness.SHORT_TTL)
-                .withDynamic("postgresql", LOGICAL)
-                .withDynamic("slots", EVENTS)) {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = ClusterHarness.create("logical-late", 3, ClusterHarness.SHORT_TTL)
+                        .withDcs(dcs.section(), dcs.settings())
+                        .withDynamic("postgresql", LOGICAL)
+                        .withDynamic("slots", EVENTS)) {
             DemoNode one = harness.nodes().get(0);
             DemoNode two = harness.nodes().get(1);
             DemoNode late = harness.nodes().get(2);

@@ -5,6 +5,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -13,7 +15,6 @@ import java.util.OptionalLong;
 import java.util.Properties;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
@@ -184,15 +185,34 @@ public final class Connections {
         return properties;
     }
 
+    /** Connects to the one address or, of several, to the one that accepts writes. */
     private Connection open(List<HostAndPort> addresses, String database, Properties properties) throws SQLException {
-        if (addresses.size() > 1) {
-            properties.setProperty("targetServerType", "primary");
-            // pgjdbc would otherwise remember each server's role for 10 s, and miss a failover.
-            properties.setProperty("hostRecheckSeconds", "0");
+        if (addresses.size() == 1) {
+            String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
+            return driver.connect("jdbc:postgresql://" + addresses.get(0) + "/" + path, properties);
         }
-        String hosts = addresses.stream().map(HostAndPort::toString).collect(Collectors.joining(","));
-        String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
-        return driver.connect("jdbc:postgresql://" + hosts + "/" + path, properties);
+        // pgjdbc's targetServerType runs a SELECT, which a replication connection rejects.
+        List<String> reasons = new ArrayList<>();
+        for (HostAndPort address : addresses) {
+            try {
+                Connection connection = open(List.of(address), database, properties);
+                boolean writable = false;
+                try (Statement statement = connection.createStatement()) {
+                    writable = "off".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+                } finally {
+                    if (!writable) {
+                        connection.close();
+                    }
+                }
+                if (writable) {
+                    return connection;
+                }
+                reasons.add(address + " is read-only");
+            } catch (SQLException e) {
+                reasons.add(address + ": " + oneLine(e));
+            }
+        }
+        throw new SQLException("no server accepts writes: " + String.join("; ", reasons), "08001");
     }
 
     private static Properties properties(Credentials user, String applicationName, Deadline deadline) {

@@ -127,6 +127,9 @@ public final class ConfigApi {
         keys.addAll(before.keySet());
         return keys.stream()
                 .filter(key -> !Objects.equals(before.get(key), after.get(key)))
+                // An output plug-in without a path can only be a library that an administrator has installed.
+                .filter(key ->
+                        !(key.equals("plugin") && String.valueOf(after.get(key)).matches("[\\w-]+")))
                 .flatMap(key -> PRIVILEGED_KEYS.matcher(key.toString()).matches()
                         ? Stream.of(at + key)
                         : changedPrivilegedKey(map(before.get(key)), map(after.get(key)), at + key + ".").stream())

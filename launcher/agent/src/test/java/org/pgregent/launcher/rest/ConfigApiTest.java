@@ -188,6 +188,19 @@ class ConfigApiTest {
     }
 
     @Test
+    void anUnauthenticatedCallerMayNameAnInstalledOutputPluginButNoPath() throws Exception {
+        store("{\"ttl\": 30}");
+        assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "pgoutput"))), false)
+                        .status())
+                .isEqualTo(200);
+        assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "/tmp/x"))), false)
+                        .status())
+                .isEqualTo(403);
+        assertThat(api.patch(Collections.singletonMap("slots", null), false).status())
+                .isEqualTo(200);
+    }
+
+    @Test
     void anUnavailableDcsYields502() {
         Dcs gone = dcsWithHook(() -> {
             throw new DcsUnavailableException("gone");

@@ -1,8 +1,11 @@
 package org.pgregent.launcher.ctl;
 
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import org.pgregent.launcher.ctl.client.CtlException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -17,11 +20,18 @@ import picocli.CommandLine.Option;
         footer = {"", "  regentctl demote-cluster --host 10.1.0.1 --port 5432"})
 final class DemoteClusterCommand extends StandbyClusterCommand {
 
-    @Option(names = "--host", paramLabel = "HOST", description = "The address of the remote server.")
+    @Option(
+            names = "--host",
+            paramLabel = "HOST",
+            description = "The address of the remote server, or several separated by commas.")
     private Optional<String> host = Optional.empty();
 
-    @Option(names = "--port", paramLabel = "PORT", description = "The port of the remote server.")
-    private Optional<Integer> port = Optional.empty();
+    @Option(
+            names = "--port",
+            paramLabel = "PORT",
+            description = "The port of the remote server, or one for each host.",
+            split = ",")
+    private List<Integer> port = new ArrayList<>();
 
     @Option(
             names = "--restore-command",
@@ -46,7 +56,13 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
         }
         Map<String, Object> standby = new LinkedHashMap<>();
         host.ifPresent(value -> standby.put("host", value));
-        port.ifPresent(value -> standby.put("port", value));
+        if (!port.isEmpty()) {
+            standby.put(
+                    "port",
+                    port.size() == 1
+                            ? port.get(0)
+                            : port.stream().map(String::valueOf).collect(Collectors.joining(",")));
+        }
         slot.ifPresent(value -> standby.put("primary_slot_name", value));
         restoreCommand.ifPresent(value -> standby.put("restore_command", value));
         return Map.of("standby_cluster", standby);
