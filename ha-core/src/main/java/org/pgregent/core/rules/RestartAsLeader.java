@@ -1,5 +1,7 @@
 package org.pgregent.core.rules;
 
+import org.pgregent.core.race.Race;
+import org.pgregent.core.race.Verdict;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -52,6 +54,14 @@ final class RestartAsLeader {
         // In a standby cluster, a former primary is down because it was demoted, which is no reason for a failover.
         if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s))) {
             return startAgain(s);
+        }
+        // If HA cycles are slow, every answer is stale when it is read. Querying again must not prevent the next start.
+        if (Race.checkForSuccessor(s) instanceof Verdict.QueryMembers
+                && !s.node().peers().since(s.now().monotonicNanos() - down.toNanos(), s.now(), s.settings().ttl()).isEmpty()) {
+            Optional<Decision> start = startAgain(s).filter(decision -> decision.action() instanceof Action.Task);
+            if (start.isPresent()) {
+                return start;
+            }
         }
         return Successor.ifSuccessorExists(
                         s,

@@ -142,6 +142,7 @@ final class OtherSite {
         if (phase == Phase.AWAY && now > phaseEnds) {
             cluster.faults().suspend();
             cluster.faults().healAll();
+            cluster.operator().emptyForeignDataDirectories();
             unreachableUntil = 0;
             enter(Phase.RETURNING, CATCH_UP);
         } else if (phase == Phase.DEMOTING

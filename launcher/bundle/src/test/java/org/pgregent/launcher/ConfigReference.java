@@ -95,6 +95,8 @@ final class ConfigReference {
             ```yaml
             slots:
               barman: {type: physical}           # permanent: exists on every node that can become leader, so it survives a failover
+              events: {type: logical, database: app, plugin: pgoutput}   # see logical-replication.md
+              west: {type: physical, cluster_type: primary}              # not in a standby cluster; see two-sites.md
             ignore_slots:
               - {type: logical, database: app}   # never dropped; a slot must match all properties of an entry
             ```
@@ -104,7 +106,7 @@ final class ConfigReference {
 
             **Every node drops inactive slots, physical or logical, that neither belong to a member nor are listed here**, because such a
             slot retains WAL until the disk is full. This includes the slot of a briefly disconnected subscriber, so list that slot in
-            `ignore_slots`. No slot is dropped in maintenance mode (pause). Temporary slots and the failover slots of PostgreSQL 17 are
+            `ignore_slots`. No slot is dropped in maintenance mode (pause). Temporary slots and the primary's failover slots are
             never dropped. With `use_slots: false`, only members' slots are dropped, and no permanent slots are created.
             """;
 
