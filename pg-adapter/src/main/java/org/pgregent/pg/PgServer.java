@@ -202,7 +202,15 @@ final class PgServer {
         // Always reload the first time: a previous agent may have written the files without reloading PostgreSQL.
         boolean first = applied.isEmpty();
         applied = Optional.of(settings);
-        if (settings.replacesNames()) {
+        if (settings.replication().standbyCluster().isPresent()
+                && files.isStandby()
+                && !Objects.equals(former.get("restore_command"), files.values().get("restore_command"))
+                && !PgVersions.RESTORE_COMMAND_RELOADABLE.isIn(PgVersions.ofDataDirectory(config.dataDir()))) {
+            // This node may become the standby leader, and the archive may then be its only source of WAL.
+            PgConfigFiles.RunAs role = files.role();
+            stop(StopMode.FAST, deadline);
+            start(settings, role, deadline);
+        } else if (settings.replacesNames()) {
             changes.logChanges(former, deadline);
             reloadStandbyNames(settings, deadline);
         } else if (changed || first || reloadRequested) {

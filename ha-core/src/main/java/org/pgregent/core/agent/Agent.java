@@ -21,6 +21,7 @@ import org.pgregent.core.model.Now;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.rules.RuleBook;
@@ -119,8 +120,17 @@ public final class Agent implements AutoCloseable {
                 membershipRecord);
         this.guard = new GuardKeeper(ports.guard(), lease, failsafe);
         this.executor = new ActionExecutor(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests);
-        this.config = new DynamicConfig(
-                local.cachedConfig().or(local::bootstrapConfig).orElse(Map.of()));
+        // Until this node has joined a standby cluster, the configuration saved in its data directory is the source's,
+        // which would make this node a second primary.
+        boolean isCopyOfSource = local.bootstrapConfig()
+                        .map(DynamicConfig::new)
+                        .flatMap(StandbyCluster::of)
+                        .isPresent()
+                && membershipRecord.read().here().isEmpty();
+        this.config = new DynamicConfig(local.cachedConfig()
+                .filter(saved -> !isCopyOfSource)
+                .or(local::bootstrapConfig)
+                .orElse(Map.of()));
         this.settings = settingsOf(config, local);
         this.memory = Memory.startingAt(ports.clock().monotonicNanos());
         this.watch = ports.dcs().watch(layout.watchedKeys(), ports.waker());

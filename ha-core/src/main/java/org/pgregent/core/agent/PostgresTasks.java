@@ -203,13 +203,14 @@ final class PostgresTasks {
                 postgres.stop(StopMode.IMMEDIATE, STOP);
                 // Check again, because before_stop may have taken minutes and the source may have failed meanwhile.
                 postgres.requireReachable(pg, reinit.source(), QUERY);
-                ReplicaMethod first = ReplicaMethod.of(pg.dynamic()).get(0);
+                PostgresSettings cloning = pg.forCloning(Optional.of(reinit.source()));
+                ReplicaMethod first = ReplicaMethod.of(cloning.dynamic()).get(0);
                 if (first.keepsData() && !first.isBaseBackup()) {
                     postgres.keepDataForClone();
                 } else {
                     postgres.removeData();
                 }
-                postgres.cloneFrom(pg, Optional.of(reinit.source()), UNLIMITED);
+                postgres.cloneFrom(cloning, Optional.of(reinit.source()), UNLIMITED);
             });
         } else if (task instanceof Action.Rewind rewind) {
             return work(() -> postgres.rewindFrom(pg, rewind.leader(), UNLIMITED));

@@ -122,6 +122,12 @@ final class Bootstrap {
                             new Action.ReleaseLeadership(Optional.empty()),
                             "released leader key voluntarily as " + why));
         }
+        if (ownsInitializeKey(s) && s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
+            return s.then(
+                    new Action.WithdrawInitialize(s.node().claim().orElseThrow()),
+                    "deleting the initialize key, so that another node can clone the source"
+                            + s.lastFailure(TaskKind.CLONE));
+        }
         if (ownsInitializeKey(s)) {
             return s.inStandbyCluster()
                     ? cloneSource(s, "trying to bootstrap a new standby leader")
@@ -144,6 +150,9 @@ final class Bootstrap {
         if (s.node().bootstrap() == NodeView.Bootstrap.NONE) {
             return s.waitBecause(waiting
                     + "; this node cannot create a cluster, because its configuration has no bootstrap section");
+        }
+        if (s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
+            return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
         }
         if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
@@ -201,9 +210,7 @@ final class Bootstrap {
     /** Clones the source of a standby cluster. Without one, only the methods marked no_leader can succeed. */
     private static Optional<Decision> cloneSource(Situation s, String why) {
         String from = s.source().map(source -> "from " + source.name()).orElse("(without leader)");
-        return s.backingOff(TaskKind.CLONE)
-                ? s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON)
-                : s.start(new Action.Clone(s.source(), from), why);
+        return s.start(new Action.Clone(s.source(), from), why);
     }
 
     private static Optional<Decision> cloneFromMember(Situation s) {

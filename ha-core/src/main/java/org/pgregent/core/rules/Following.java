@@ -82,7 +82,7 @@ final class Following {
         }
         return s.start(
                 new Action.Follow(wanted),
-                (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
+                (s.iLead() ? "promoted self to a standby leader by acquiring session lock; " : "")
                         + "changing primary_conninfo: following "
                         + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s)
                         + s.lastFailure(TaskKind.FOLLOW));
@@ -142,13 +142,21 @@ final class Following {
             return Optional.empty();
         }
         Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
-        if (verdict.filter(v -> v.divergence() == Divergence.DIVERGED).isPresent()) {
-            return stopForRewind(s);
+        if (hasDiverged(s)) {
+            // Without a way to repair it, a stopped standby leader would only pass the same fate to the next member.
+            boolean repairable = s.settings().usePgRewind() || s.settings().removeDataOnDivergence();
+            return repairable || !s.followsSource() ? stopForRewind(s) : Optional.empty();
         }
         if (s.paused() || isOnLeadersTimeline(s, s.postgres().wal().timeline())) {
             return Optional.empty();
         }
         return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
+    }
+
+    static boolean hasDiverged(Situation s) {
+        return lastComparison(s)
+                .filter(v -> v.divergence() == Divergence.DIVERGED)
+                .isPresent();
     }
 
     private static boolean canCompare(Situation s) {
@@ -162,6 +170,9 @@ final class Following {
     }
 
     static Optional<String> remedy(Situation s) {
+        if (s.followsSource() && hasDiverged(s)) {
+            return Optional.of(Remedies.DIVERGED_FROM_SOURCE);
+        }
         boolean stalled = s.memory()
                 .race()
                 .received()

@@ -5,8 +5,10 @@ import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.PostgresView.Process;
+import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -37,10 +39,17 @@ final class Housekeeping {
      * a failure costs no restart. PostgreSQL then loads them at a restart.
      */
     static Optional<Decision> copySlots(Situation s) {
-        List<String> missing = s.memory().slots().missing();
-        if (missing.isEmpty()
+        // PostgreSQL neither advances nor drops a synchronized slot once the upstream is a standby, so it would retain
+        // WAL forever.
+        boolean cascades = s.inStandbyCluster()
+                || !s.cluster().cascadeAbove(s.me(), s.node().tags()).isEmpty();
+        List<String> frozen = s.postgres().slots().stream()
+                .filter(slot -> cascades && s.postgres().isReplica() && slot.isSynced() && !slot.temporary())
+                .map(Slot::name)
+                .toList();
+        List<String> missing = s.postgres().isStreaming() ? s.memory().slots().missing() : List.of();
+        if (missing.isEmpty() && frozen.isEmpty()
                 || s.postgres().probe() != Probe.ANSWERED
-                || !s.postgres().isStreaming()
                 || !s.leaderIsUp()
                 || s.dueRequest().isPresent()
                 || s.backingOff(TaskKind.FETCH_SLOTS)) {
@@ -52,13 +61,17 @@ final class Housekeeping {
                 .flatMap(TaskView::endedNanos)
                 .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
                 .isPresent();
+        String what = frozen.isEmpty()
+                ? "Copying logical slots %s from the primary".formatted(missing)
+                : "removing the failover slots %s, which PostgreSQL cannot synchronize from a standby"
+                        .formatted(frozen);
         return fetched
                 ? Restarts.beginUnrequested(s)
-                : s.rewindSource()
+                : s.leaderMember()
+                        .flatMap(MemberView::asUpstream)
                         .flatMap(leader -> s.start(
-                                new Action.FetchSlots(leader, missing),
-                                "Copying logical slots %s from the primary%s"
-                                        .formatted(missing, s.lastFailure(TaskKind.FETCH_SLOTS))));
+                                new Action.FetchSlots(leader, frozen.isEmpty() ? missing : frozen),
+                                what + s.lastFailure(TaskKind.FETCH_SLOTS)));
     }
 
     static Optional<Decision> syncSlots(Situation s) {

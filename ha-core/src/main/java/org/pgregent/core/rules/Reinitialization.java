@@ -10,7 +10,7 @@ import org.pgregent.core.model.NodeRequest.Submitted;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Upstream;
 
-/** Implements {@code regentctl reinit}, allowed only if another node leads and this one cannot accept writes. */
+/** Implements {@code regentctl reinit}, allowed only if there is a server to clone and this node cannot accept writes. */
 final class Reinitialization {
 
     private static final String NO_LEADER = "Cluster has no leader, can not reinitialize";
@@ -31,28 +31,36 @@ final class Reinitialization {
         if (refusal.isPresent()) {
             return Restarts.reply(s, id, false, refusal.get(), s.memory());
         }
-        Upstream source = (request.fromLeader() ? Optional.<MemberView>empty() : Bootstrap.chooseCloneSource(s))
-                .or(s::leaderMember)
-                .flatMap(MemberView::asUpstream)
-                .orElseThrow();
+        Upstream source = clonesSource(s)
+                ? s.source().orElseThrow()
+                : (request.fromLeader() ? Optional.<MemberView>empty() : Bootstrap.chooseCloneSource(s))
+                        .or(s::leaderMember)
+                        .flatMap(MemberView::asUpstream)
+                        .orElseThrow();
         return s.start(
                 new Action.Reinitialize(source, id),
                 "reinitializing on request: replacing the data directory with a clone of '%s'"
                         .formatted(source.name()));
     }
 
+    /** A standby leader that has diverged from the source has no member to clone, and is of no use as it is. */
+    private static boolean clonesSource(Situation s) {
+        return s.cluster().reachable() && s.followsSource() && Following.hasDiverged(s);
+    }
+
     private static Optional<String> refusal(Situation s, NodeRequest.Reinitialize request) {
         if (s.node().shutdownRequested()) {
             return Optional.of("this agent is shutting down");
         }
-        if (!s.cluster().reachable() || s.nobodyLeads()) {
-            return Optional.of(NO_LEADER);
-        }
-        if (!s.anotherLeads()) {
+        if (s.cluster().reachable() && !s.nobodyLeads() && !s.anotherLeads() && !clonesSource(s)) {
             return Optional.of("I am the leader, can not reinitialize");
         }
         // Require a running leader, because otherwise the local data may be the only copy.
-        if (!s.leaderIsUp() || s.leaderMember().flatMap(MemberView::asUpstream).isEmpty()) {
+        boolean clonesMember = s.cluster().reachable()
+                && s.anotherLeads()
+                && s.leaderIsUp()
+                && s.leaderMember().flatMap(MemberView::asUpstream).isPresent();
+        if (!clonesMember && !clonesSource(s)) {
             return Optional.of(NO_LEADER);
         }
         if (s.node().mayBeWritable()) {
@@ -64,9 +72,12 @@ final class Reinitialization {
                 .map(task -> task.kind().description() + " already in progress");
     }
 
-    /** Cancels a reinit before it deletes data if the leader is gone or unknown: this may be the only copy. */
+    /** Cancels a reinit before it deletes data if this may be the only copy: there is no known leader and no source. */
     static Optional<Decision> cancelWithoutLeader(Situation s) {
-        if (!s.node().isRunning(TaskKind.REINITIALIZE) || !s.hasData() || s.anotherLeads()) {
+        if (!s.node().isRunning(TaskKind.REINITIALIZE)
+                || !s.hasData()
+                || s.anotherLeads()
+                || s.followsSource() && s.source().isPresent()) {
             return Optional.empty();
         }
         String why = s.cluster().reachable() ? "the cluster no longer has a leader" : "the DCS is not accessible";

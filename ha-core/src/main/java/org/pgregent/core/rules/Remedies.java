@@ -39,6 +39,9 @@ final class Remedies {
     static final String DIVERGED =
             "If you cannot fix the cause, replace this node's data with 'regentctl reinit'. Back up the data directory first if it may have commits that the leader lacks.";
 
+    static final String DIVERGED_FROM_SOURCE =
+            "This node has WAL that the source lacks, so it cannot replicate. Enable postgresql.use_pg_rewind, or replace its data with 'regentctl reinit'.";
+
     static final String QUERY =
             "Check postgresql.authentication.superuser, pg_hba.conf and max_connections; 'regentctl reload' makes the agent use a changed password. Until the agent can connect, it does not manage slots or synchronous standbys.";
 

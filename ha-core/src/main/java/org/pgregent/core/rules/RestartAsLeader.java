@@ -1,7 +1,5 @@
 package org.pgregent.core.rules;
 
-import org.pgregent.core.race.Race;
-import org.pgregent.core.race.Verdict;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -13,6 +11,8 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.race.Race;
+import org.pgregent.core.race.Verdict;
 
 /** The rule for a leader whose PostgreSQL is down, starting or unresponsive: restart it or release the leader key. */
 final class RestartAsLeader {
@@ -52,12 +52,18 @@ final class RestartAsLeader {
                 .filter(kind -> kind != TaskKind.PROMOTE || !wasPrimary(s))
                 .findFirst();
         // In a standby cluster, a former primary is down because it was demoted, which is no reason for a failover.
-        if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s))) {
+        if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s) && !Following.hasDiverged(s))) {
             return startAgain(s);
         }
         // If HA cycles are slow, every answer is stale when it is read. Querying again must not prevent the next start.
         if (Race.checkForSuccessor(s) instanceof Verdict.QueryMembers
-                && !s.node().peers().since(s.now().monotonicNanos() - down.toNanos(), s.now(), s.settings().ttl()).isEmpty()) {
+                && !s.node()
+                        .peers()
+                        .since(
+                                s.now().monotonicNanos() - down.toNanos(),
+                                s.now(),
+                                s.settings().ttl())
+                        .isEmpty()) {
             Optional<Decision> start = startAgain(s).filter(decision -> decision.action() instanceof Action.Task);
             if (start.isPresent()) {
                 return start;

@@ -159,6 +159,7 @@ final class SlotPlanner {
     /**
      * Whether a slot that is not wanted must be dropped before it fills the disk with WAL: it is inactive and not
      * ignored. Nothing is dropped while there is no leader, because this node may become the primary again.
+     * For the same reason, a logical slot stays until the leader has been promoted.
      */
     private static boolean isUnknown(Situation s, Slot slot) {
         // Keep the failover slots that PostgreSQL 17 manages. A former primary must drop its own failover slot, because
@@ -169,7 +170,9 @@ final class SlotPlanner {
                 && !slot.temporary()
                 && !managedByPostgres
                 && !s.paused()
-                && (servesConsumers(s) ? s.iLead() && s.isInLeadersRole() : s.anotherLeads())
+                && (servesConsumers(s)
+                        ? s.iLead() && s.isInLeadersRole()
+                        : s.anotherLeads() && (slot.physical() || s.leaderIsUp()))
                 && !s.settings().permanentSlots().untouched().contains(slot.name())
                 && (!s.settings().ignoresSlot(slot)
                         || slot.isFailover() && s.logicalSlots().failover().contains(slot.name()));

@@ -7,7 +7,6 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.TaskKind;
 
 /** The rules that only the leader of a standby cluster needs. Otherwise it is a standby that follows the source. */
@@ -24,12 +23,10 @@ final class StandbyLeader {
         }
         int failed =
                 s.memory().failure(TaskKind.STOP).map(TaskMemory.Failure::times).orElse(0);
-        boolean checkpointed =
-                s.postgres().control().filter(Control::cleanlyShutDown).isPresent();
         return failed > 0 && s.backingOff(TaskKind.STOP)
                 ? Optional.empty()
                 : s.start(
-                        new Action.StopPostgres(failed >= FAST_STOPS_MAX || failed > 0 && checkpointed),
+                        new Action.StopPostgres(failed >= FAST_STOPS_MAX),
                         "demoting to a standby cluster" + s.lastFailure(TaskKind.STOP),
                         s.memory().with(s.memory().handover().cancelled()));
     }

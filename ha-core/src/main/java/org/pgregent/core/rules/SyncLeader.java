@@ -15,6 +15,7 @@ import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
@@ -43,8 +44,7 @@ final class SyncLeader {
                         && !s.settings().sync().isOn()
                         && s.cluster().syncMode() == SyncSettings.Mode.OFF
                         && s.cluster().activeSync().isPresent()
-                        // During a demotion to a standby cluster, the key stays until the primary has shut down.
-                        && (!s.inStandbyCluster() || s.isInLeadersRole())
+                        && (!s.inStandbyCluster() || isDemotionComplete(s))
                 ? s.then(
                         new Action.DeleteSync(s.cluster().sync().orElseThrow().version()),
                         "Disabled synchronous replication")
@@ -68,6 +68,17 @@ final class SyncLeader {
             return markCaughtUp(s);
         }
         return setInitialStandbyNames(s, sync);
+    }
+
+    /**
+     * After a demotion to a standby cluster, the /sync key stays until the standby leader has all commits or follows a
+     * newly promoted source. Until then, the operator may still cancel the demotion.
+     */
+    private static boolean isDemotionComplete(Situation s) {
+        Timeline last = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
+        return s.isInLeadersRole()
+                && (s.cluster().activeSync().orElseThrow().isMember(s.me())
+                        || s.postgres().wal().timeline().filter(last::isBefore).isPresent());
     }
 
     private static Optional<Decision> setInitialStandbyNames(Situation s, SyncView sync) {

@@ -112,11 +112,13 @@ class PostgresTasksTest {
                 Scripts.class.getClassLoader(), new Class<?>[] {Scripts.class}, (proxy, called, arguments) -> null);
         TaskRunner runner = new TaskRunner(TASKS, CLOCK, () -> {});
         Map<String, Object> postgresql = Map.of("create_replica_methods", List.of("restore"), "restore", method);
-        Settings settings = Settings.from(new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL);
+        Settings settings =
+                Settings.from(new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL);
         new PostgresTasks(postgres, scripts, runner, null, CLOCK, null)
                 .start(
                         new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), 1),
-settings, settings.postgres(),
+                        settings,
+                        settings.postgres(),
                         () -> null);
         return runner;
     }

@@ -79,6 +79,7 @@ import org.pgregent.core.model.Versioned;
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
  *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2
  *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
+ *     backingOff                 the failed tasks may not be repeated yet
  *     acquiredOnRequest          this node acquired the leader key because of the /failover key
  *     backoff=20s                how much longer this node stays out of the leader election
  *     broken=400s                the time since the primary's last sign of life
@@ -715,7 +716,9 @@ final class Scenario {
             if (!kind.isEmpty()) {
                 String[] parts = kind.split("\\*");
                 int times = parts.length > 1 ? Integer.parseInt(parts[1]) : 1;
-                failures.put(TaskKind.valueOf(parts[0]), new TaskMemory.Failure(times, NOW, "it broke"));
+                failures.put(
+                        TaskKind.valueOf(parts[0]),
+                        new TaskMemory.Failure(times, memory.has("backingOff") ? NOW + 1 : NOW, "it broke"));
             }
         }
         return failures;

@@ -289,7 +289,10 @@ final class Ledger {
         boolean requested = removed && cluster.nodeRequests().consumeReinitRequest(node);
         boolean leads =
                 cluster.dcs().holder().map(h -> h.node().equals(node.name())).orElse(false);
-        if (pg.dataDir == DataDir.PRESENT && requested && leads) {
+        if (pg.dataDir == DataDir.PRESENT
+                && requested
+                && leads
+                && !cluster.otherSite().isPrimary()) {
             cluster.violated(
                     Invariant.DATA_KEPT, node.name() + " removed its data directory although it is the leader");
         }

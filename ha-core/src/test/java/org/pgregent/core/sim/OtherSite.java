@@ -136,6 +136,7 @@ final class OtherSite {
                 && problem().isEmpty()
                 && cluster.operator().set("standby_cluster", null)) {
             cluster.ledger().acknowledgedElsewhere(server.orElseThrow().postgres().wal);
+            server.orElseThrow().postgres().state = State.STOPPED;
             phase = Phase.IDLE;
             cluster.faults().resume();
         }

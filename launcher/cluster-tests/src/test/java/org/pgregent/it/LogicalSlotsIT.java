@@ -5,10 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Statement;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
@@ -17,8 +20,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests logical slots with real consumers, using the commands of docs/logical-replication.md. */
 @Tag("long")
@@ -174,6 +179,49 @@ class LogicalSlotsIT {
             harness.killAgentAndPostgres(one);
             assertThat(harness.awaitLeaderOtherThan(one)).isEqualTo(late);
             assertThat(consume(harness, late)).containsExactlyInAnyOrder("early:1", "early:2", "early:3");
+        }
+    }
+
+    /** Creating a logical slot waits for open transactions. The leader must keep its lease meanwhile. */
+    @Test
+    void aSlotIsAddedDuringALongTransactionAdvancedAndRemoved() throws Exception {
+        int ttl = ClusterHarness.SHORT_TTL.ttl();
+        try (ClusterHarness harness = ClusterHarness.create("logical-added", 3, new LocalCluster.Timers(ttl, 2, 3))
+                .withDynamic("postgresql", LOGICAL)
+                .started()) {
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+            try (Connection open = harness.login(primary);
+                    Statement statement = open.createStatement()) {
+                statement.execute("BEGIN; INSERT INTO acks VALUES ('open', 1)");
+                patch(primary, Json.spaced(Map.of("slots", EVENTS)));
+                harness.awaitValue(primary, "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'events' AND active");
+                TimeUnit.NANOSECONDS.sleep(ClusterHarness.LEASE_EXPIRY_NANOS);
+                statement.execute("COMMIT");
+            }
+            long created = System.nanoTime();
+            for (DemoNode node : harness.nodes()) {
+                awaitSlot(harness, node, "events");
+            }
+            long copied = System.nanoTime();
+            assertThat(consume(harness, primary)).isNotEmpty();
+            long consumed = System.nanoTime();
+            for (DemoNode standby : harness.nodesExcept(primary)) {
+                awaitSlotPosition(harness, primary, standby);
+            }
+            System.out.printf(
+                    "MEASURED logical slot at loop_wait 2: on all standbys after %.1f s, advanced after %.1f s%n",
+                    (copied - created) / 1e9, (System.nanoTime() - consumed) / 1e9);
+
+            patch(primary, "{\"slots\": null}");
+            for (DemoNode node : harness.nodes()) {
+                harness.awaitValue(
+                        node,
+                        "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')");
+            }
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
         }
     }
 

@@ -154,6 +154,10 @@ class SynchronousFaultsIT {
             assertThat(SwitchoverIT.request(two, "GET", "/regent/explain", ""))
                     .contains("\"not_streaming\": [\"" + one.name());
             assertThat(harness.writer(two).acks()).isEmpty();
+            assertThat(harness.logOf(two).lines().filter(line -> line.contains("No active replication connections")))
+                    .singleElement()
+                    .asString()
+                    .contains("WARNING");
 
             harness.killAgentAndPostgres(two);
             harness.start(one);

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -90,6 +91,10 @@ class TwoSitesIT {
         start(west);
         DemoNode standbyLeader = awaitReplication(east, west);
         assertThat(harness.status(standbyLeader, "/primary")).contains(503);
+        assertThat(harness.status(standbyLeader, "/leader")).contains(200);
+        assertThat(harness.getJson(standbyLeader, "/patroni")).containsEntry("role", "standby_leader");
+        assertThat(SwitchoverIT.request(standbyLeader, "GET", "/metrics", ""))
+                .containsPattern("patroni_standby_leader\\{.*} 1");
         CtlProgram.Result refused = CtlProgram.viaDcs(standbyLeader, "n\n", "promote-cluster");
         assertThat(refused.stderr()).contains("still accepts writes", "Aborted cluster promotion");
         List<Object> before = dataDirectories();
@@ -102,7 +107,7 @@ class TwoSitesIT {
         harness.awaitValue(
                 demoted, "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = 'west')");
 
-        page.run("west.yml demote-cluster");
+        page.run("west.yml demote-cluster", "y\n");
         awaitReplication(east, west);
         assertThat(SwitchoverIT.missingRows(harness, awaitSite(east, "/primary")))
                 .isEmpty();
@@ -129,35 +134,29 @@ class TwoSitesIT {
         harness.start(second);
         awaitReplication(east, west);
 
-        // The primary's own standby misses WAL that the other site receives, so that site diverges at the failover.
-        DemoNode primary = awaitSite(east, "/primary");
-        DemoNode standby = other(east, primary);
-        harness.terminate(standby);
-        harness.execute(primary, "CREATE TABLE lost ()");
-        harness.awaitValue(second, "SELECT count(*) FROM lost");
-        harness.killAgentAndPostgres(primary);
-        harness.start(standby);
-        awaitSite(List.of(standby), "/primary");
-        harness.start(primary);
+        failOverWithLoss(second);
         awaitReplication(east, west);
         assertThat(harness.awaitValue(second, "SELECT to_regclass('lost') IS NULL"))
                 .isEqualTo("t");
 
+        DemoNode primary = awaitSite(east, "/primary");
         for (DemoNode node : east) {
             harness.killAgentAndPostgres(node);
         }
         assertThat(page.run("west.yml promote-cluster", "y\n")).contains("cannot be reached");
         awaitSite(west, "/primary");
-        harness.start(standby);
-        awaitSite(List.of(standby), "/health");
-        page.run("east.yml demote-cluster");
         harness.start(primary);
+        awaitSite(List.of(primary), "/primary");
+        page.run("east.yml demote-cluster");
+        harness.start(other(east, primary));
         awaitReplication(west, east);
     }
 
-    @Test
-    void replicatesFromAnArchiveAloneAndIsPromotedByPatch() throws Exception {
-        startEast("sites-archive", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+    /** PostgreSQL 13 reads restore_command only when it starts. */
+    @ParameterizedTest(name = "PostgreSQL {0}")
+    @ValueSource(ints = {13, 18})
+    void replicatesFromAnArchiveAloneAndIsPromotedByPatch(int version) throws Exception {
+        startEast("sites-archive-" + version, PostgresVersionsIT.binDirOrSkip(version), ClusterHarness.SHORT_TTL);
         DemoNode primary = awaitSite(east, "/primary");
         Path archive = primary.directory().resolve("archive");
         edit(
@@ -171,10 +170,14 @@ class TwoSitesIT {
         harness.await(
                 "a pending restart", () -> harness.getJson(primary, "/patroni").containsKey("pending_restart"));
         assertThat(SwitchoverIT.request(primary, "POST", "/restart", "{}")).startsWith("200 ");
-        String restore = "cp " + archive + "/%f %p";
-        editWest(dynamic -> ClusterHarness.section(dynamic, "standby_cluster").put("restore_command", restore));
         start(west);
         DemoNode leader = awaitReplication(east, west);
+        String restore = "cp " + archive + "/%f %p";
+        edit(leader, "-s", "standby_cluster.restore_command=" + restore);
+        for (DemoNode node : west) {
+            harness.awaitValue(node, "SELECT 1 WHERE current_setting('restore_command') = '" + restore + "'");
+        }
+        assertThat(awaitReplication(east, west)).isEqualTo(leader);
 
         edit(
                 leader,
@@ -201,6 +204,81 @@ class TwoSitesIT {
         assertThat(SwitchoverIT.missingRows(harness, next)).isEmpty();
     }
 
+    /** The copy contains the source's saved dynamic configuration, and nothing marks it as a standby. */
+    @Test
+    void aSiteThatWasSeededManuallyNeverAcceptsWritesAndIsReinitializedAfterItDiverges() throws Exception {
+        startEast("sites-seeded", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        DemoNode primary = awaitSite(east, "/primary");
+        DemoNode seeded = west.get(0);
+        editWest(dynamic -> ClusterHarness.section(dynamic, "postgresql").put("use_pg_rewind", false));
+        ClusterHarness.run(
+                "env",
+                "PGPASSWORD=" + harness.cluster().password(),
+                TestedPostgres.binDir() + "/pg_basebackup",
+                "--checkpoint=fast",
+                "--host=127.0.0.1",
+                "--port=" + primary.postgresPort(),
+                "--username=replicator",
+                "--pgdata=" + seeded.dataDir());
+        ClusterHarness.run(
+                "chown",
+                "-R",
+                "--reference=" + primary.dataDir(),
+                seeded.dataDir().toString());
+        assertThat(seeded.dataDir().resolve("patroni.dynamic.json")).exists();
+        harness.start(seeded);
+        awaitNewRow(primary, List.of(seeded));
+        harness.start(west.get(1));
+        assertThat(awaitReplication(east, west)).isEqualTo(seeded);
+
+        failOverWithLoss(seeded);
+        harness.awaitInLog(seeded, "divergence: DIVERGED");
+        for (DemoNode node : west) {
+            assertThat(harness.awaitValue(node, "SELECT count(*) FROM lost")).isEqualTo("0");
+        }
+        for (DemoNode diverged : west) {
+            harness.await("reinit to be accepted", () -> CtlProgram.viaDcs(
+                            diverged, "", "reinit", "west", diverged.name(), "--force")
+                    .stdout()
+                    .contains("Success"));
+            harness.awaitValue(diverged, "SELECT 1 WHERE to_regclass('lost') IS NULL");
+        }
+        awaitReplication(east, west);
+        west.forEach(node -> assertThat(harness.writer(node).acks()).isEmpty());
+    }
+
+    /** PostgreSQL would neither advance nor drop the standby's copy, which would retain WAL until the disk is full. */
+    @Test
+    void aDemotedSiteRemovesItsFailoverSlots() throws Exception {
+        startEast("sites-failover-slot", PostgresVersionsIT.binDirOrSkip(17), ClusterHarness.SHORT_TTL);
+        DemoNode primary = awaitSite(east, "/primary");
+        edit(primary, "-p", "wal_level=logical");
+        for (DemoNode node : east) {
+            harness.await(
+                    "a pending restart", () -> harness.getJson(node, "/patroni").containsKey("pending_restart"));
+            assertThat(SwitchoverIT.request(node, "POST", "/restart", "{}")).startsWith("200 ");
+        }
+        harness.execute(
+                primary, "SELECT pg_create_logical_replication_slot('orders', 'test_decoding', failover => true)");
+        harness.await("the slot to be synchronized", () -> {
+            harness.query(
+                    primary,
+                    "SELECT pg_log_standby_snapshot(), count(*) FROM pg_logical_slot_get_changes('orders', NULL, NULL)");
+            return harness.query(
+                            other(east, primary), "SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary")
+                    .isPresent();
+        });
+        start(west);
+        awaitReplication(east, west);
+        page.run("east.yml demote-cluster");
+        page.run("west.yml promote-cluster", "y\n");
+        for (DemoNode node : east) {
+            harness.awaitValue(
+                    node, "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')");
+        }
+        awaitReplication(west, east);
+    }
+
     @Test
     void aStandbyClusterMigratesFromPatroniOneAgentAtATimeAndBack() throws Exception {
         startEast("sites-mixed", TestedPostgres.binDir(), MixedClusterIT.TIMERS);
@@ -219,6 +297,19 @@ class TwoSitesIT {
             }
             west.forEach(node -> assertThat(harness.writer(node).acks()).isEmpty());
         }
+    }
+
+    /** Promotes the standby of the primary site after it has missed the table "lost", which the other site has. */
+    private void failOverWithLoss(DemoNode atOtherSite) throws Exception {
+        DemoNode primary = awaitSite(east, "/primary");
+        DemoNode standby = other(east, primary);
+        harness.terminate(standby);
+        harness.execute(primary, "CREATE TABLE lost ()");
+        harness.awaitValue(atOtherSite, "SELECT count(*) FROM lost");
+        harness.killAgentAndPostgres(primary);
+        harness.start(standby);
+        awaitSite(List.of(standby), "/primary");
+        harness.start(primary);
     }
 
     private static void edit(DemoNode node, String... changes) throws IOException, InterruptedException {

@@ -195,7 +195,14 @@ public record ConfigPlan(
                             Optional.of(config.directories().pgpass().toString()),
                             major));
             if (ofSource.isPresent()) {
-                ofSource.get().slotName().ifPresent(slot -> lines.put("primary_slot_name", slot));
+                // Only a slot ties the standby leader to the source's primary. Otherwise any of the hosts will do.
+                ofSource.get()
+                        .slotName()
+                        .ifPresentOrElse(
+                                slot -> lines.put("primary_slot_name", slot),
+                                () -> lines.computeIfPresent(
+                                        "primary_conninfo",
+                                        (name, all) -> all.replace(" target_session_attrs=read-write", "")));
             } else if (FlagKey.USE_SLOTS.in(settings.dynamic())) {
                 lines.put("primary_slot_name", config.name().slotName());
             }

@@ -191,6 +191,9 @@ public final class Connections {
             String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
             return driver.connect("jdbc:postgresql://" + addresses.get(0) + "/" + path, properties);
         }
+        // Share the timeout, so that a host that drops packets leaves time for the others.
+        int share = Math.max(1, Integer.parseInt(properties.getProperty("connectTimeout")) / addresses.size());
+        properties.setProperty("connectTimeout", Integer.toString(share));
         // pgjdbc's targetServerType runs a SELECT, which a replication connection rejects.
         List<String> reasons = new ArrayList<>();
         for (HostAndPort address : addresses) {

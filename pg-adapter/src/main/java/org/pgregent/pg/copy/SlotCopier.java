@@ -14,9 +14,11 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
@@ -49,6 +51,12 @@ public final class SlotCopier {
     /** The slot's only file. It is staged last, so that it marks a complete copy. */
     private static final String STATE = "state";
 
+    /** A staged file that names the oldest segment in the standby's own pg_wal that the copy needs. */
+    private static final String NEEDS = "needs";
+
+    /** A staged file that requests the removal of the slot. */
+    private static final String REMOVE = "remove";
+
     /** The offset of restart_lsn in the state file (ReplicationSlotOnDisk in slot.c), unchanged since PostgreSQL 9.4. */
     private static final int RESTART_LSN_OFFSET = 96;
 
@@ -76,9 +84,15 @@ public final class SlotCopier {
         this.passwords = passwords;
     }
 
-    /** Stages the slots for {@link #install}. Throws only if none of them could be staged. */
+    /**
+     * Stages the slots for {@link #install}. Throws only if none of them could be staged. If the names are those of
+     * slots that PostgreSQL has synchronized, their removal is staged instead, because SQL cannot drop them.
+     */
     public void fetch(Upstream primary, List<String> names, Deadline deadline)
             throws PostgresException, InterruptedException {
+        if (stageRemoval(names, deadline)) {
+            return;
+        }
         long free = Long.parseLong(local(
                 "SELECT current_setting('max_replication_slots')::int - count(*) FROM pg_replication_slots", deadline));
         List<String> failures = new ArrayList<>();
@@ -109,14 +123,50 @@ public final class SlotCopier {
         failures.forEach(LOG::warn);
     }
 
-    private void stage(Statement primary, String name, Deadline deadline)
-            throws SQLException, IOException, PostgresException, InterruptedException {
+    private boolean stageRemoval(List<String> names, Deadline deadline) throws PostgresException, InterruptedException {
+        // to_jsonb makes the query valid on versions without this column.
+        String found = local(
+                "SELECT string_agg(slot_name, ',') FROM pg_replication_slots s WHERE to_jsonb(s) ->> 'synced' = 'true'",
+                deadline);
+        List<String> synced = found == null
+                ? List.of()
+                : Stream.of(found.split(",")).filter(names::contains).toList();
+        for (String name : synced) {
+            try {
+                List<Deadline> restarts = recentCopies(name);
+                Files.createFile(emptyStagingDirectory(name).resolve(REMOVE));
+                restarts.add(Deadline.in(COPY_PERIOD));
+            } catch (IOException e) {
+                throw new PostgresException("cannot remove slot '" + name + "': " + DataDirectory.reason(e), e);
+            }
+        }
+        return !synced.isEmpty();
+    }
+
+    private List<Deadline> recentCopies(String name) throws PostgresException {
         List<Deadline> copies = recentCopies.computeIfAbsent(name, first -> new ArrayList<>());
         copies.removeIf(Deadline::hasPassed);
         if (copies.size() >= COPIES_MAX) {
-            throw new PostgresException("it was copied " + COPIES_MAX + " times within an hour, and each copy was lost;"
-                    + " check max_slot_wal_keep_size and PostgreSQL's log");
+            throw new PostgresException("this standby was restarted for the slot " + COPIES_MAX
+                    + " times within an hour;" + " check max_slot_wal_keep_size and PostgreSQL's log");
         }
+        return copies;
+    }
+
+    private Path emptyStagingDirectory(String name) throws IOException, PostgresException {
+        Path staged = dataDir.resolve("pg_replslot").resolve(name + STAGED);
+        discard(staged);
+        Files.createDirectory(staged);
+        return Files.setPosixFilePermissions(staged, Files.getPosixFilePermissions(staged.getParent()));
+    }
+
+    private static Lsn restartLsn(byte[] state) {
+        return new Lsn(ByteBuffer.wrap(state).order(ByteOrder.nativeOrder()).getLong(RESTART_LSN_OFFSET));
+    }
+
+    private void stage(Statement primary, String name, Deadline deadline)
+            throws SQLException, IOException, PostgresException, InterruptedException {
+        List<Deadline> copies = recentCopies(name);
         // Read the file first, so that the position is at least the one in the file. A slot's name needs no quoting.
         byte[] state = read(primary, "pg_replslot/" + name + "/" + STATE, 0);
         String ofSlot = " FROM pg_replication_slots WHERE NOT pg_is_in_recovery() AND slot_name = '" + name + "'";
@@ -126,15 +176,18 @@ public final class SlotCopier {
         }
         warnIfPluginIsNotAllowed(name, LocalSql.text(primary, "SELECT plugin" + ofSlot), deadline);
         awaitWal(Lsn.parse(confirmed), deadline.atMost(CATCH_UP_TIMEOUT));
-        Path staged = dataDir.resolve("pg_replslot").resolve(name + STAGED);
-        discard(staged);
-        Files.createDirectory(staged);
-        Files.setPosixFilePermissions(staged, Files.getPosixFilePermissions(staged.getParent()));
-        Lsn restart =
-                new Lsn(ByteBuffer.wrap(state).order(ByteOrder.nativeOrder()).getLong(RESTART_LSN_OFFSET));
+        Path staged = emptyStagingDirectory(name);
+        Lsn restart = restartLsn(state);
         // Without the snapshot, decoding would skip the transactions that were open at restart_lsn.
         String snapshot = restart.toString().replace('/', '-') + ".snap";
-        download(primary, "pg_logical/snapshots/" + snapshot, staged.resolve(snapshot));
+        if (!download(primary, "pg_logical/snapshots/" + snapshot, staged.resolve(snapshot))) {
+            // A new slot has no snapshot yet. Otherwise the slot has moved on, and a checkpoint has removed the file.
+            byte[] now = read(primary, "pg_replslot/" + name + "/" + STATE, 0);
+            if (now.length < state.length || !restartLsn(now).equals(restart)) {
+                throw new PostgresException("the slot was advanced during the copy");
+            }
+        }
+        markOldestLocalSegment(staged, restart, deadline);
         for (String segment : missingSegments(primary, restart, deadline)) {
             if (!download(primary, "pg_wal/" + segment, staged.resolve(segment))) {
                 throw new PostgresException("the primary has just removed WAL segment " + segment);
@@ -168,7 +221,7 @@ public final class SlotCopier {
     /** Lists the primary's segments from restart_lsn on that this standby has replayed and removed, or never had. */
     private List<String> missingSegments(Statement primary, Lsn restart, Deadline deadline)
             throws SQLException, IOException, PostgresException, InterruptedException {
-        long size = Long.parseLong(local("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'", deadline));
+        long size = segmentSize(deadline);
         String first = segmentNumber(restart, size);
         String current = segmentNumber(Lsn.parse(local("SELECT pg_last_wal_replay_lsn()", deadline)), size);
         List<String> missing = new ArrayList<>();
@@ -193,6 +246,24 @@ public final class SlotCopier {
             }
         }
         return missing;
+    }
+
+    /** No slot retains the standby's own WAL until the restart, so {@link #install} checks that it is still there. */
+    private void markOldestLocalSegment(Path staged, Lsn restart, Deadline deadline)
+            throws IOException, PostgresException, InterruptedException {
+        String first = segmentNumber(restart, segmentSize(deadline));
+        Optional<String> oldest = list(dataDir.resolve("pg_wal")).stream()
+                .map(file -> file.getFileName().toString())
+                .filter(file -> SEGMENT.matcher(file).matches()
+                        && file.substring(TIMELINE_DIGITS).compareTo(first) >= 0)
+                .min(Comparator.comparing(file -> file.substring(TIMELINE_DIGITS)));
+        if (oldest.isPresent()) {
+            Files.writeString(staged.resolve(NEEDS), oldest.get());
+        }
+    }
+
+    private long segmentSize(Deadline deadline) throws PostgresException, InterruptedException {
+        return Long.parseLong(local("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'", deadline));
     }
 
     private static String segmentNumber(Lsn position, long size) {
@@ -269,7 +340,12 @@ public final class SlotCopier {
                     - (entries.size() - staged.size());
             for (Path copy : staged) {
                 Path slot = copy.resolveSibling(copy.getFileName().toString().replace(STAGED, ""));
-                if (Files.exists(copy.resolve(STATE))
+                if (Files.exists(copy.resolve(REMOVE)) && Files.exists(slot)) {
+                    // PostgreSQL deletes a directory with this suffix when it starts.
+                    Files.move(slot, slot.resolveSibling(slot.getFileName() + ".old" + STAGED));
+                    LOG.info("Logical replication slot '{}' removed", slot.getFileName());
+                } else if (Files.exists(copy.resolve(STATE))
+                        && hasItsWal(dataDir, copy)
                         && Files.notExists(slot)
                         && "logical".equals(parameters.get("wal_level"))
                         && free-- > 0) {
@@ -283,7 +359,13 @@ public final class SlotCopier {
         }
     }
 
+    private static boolean hasItsWal(Path dataDir, Path copy) throws IOException {
+        Path needs = copy.resolve(NEEDS);
+        return Files.notExists(needs) || Files.exists(dataDir.resolve("pg_wal").resolve(Files.readString(needs)));
+    }
+
     private static void install(Path dataDir, Path copy, Path slot) throws IOException {
+        Files.deleteIfExists(copy.resolve(NEEDS));
         for (Path file : list(copy)) {
             String name = file.getFileName().toString();
             if (SEGMENT.matcher(name).matches()) {

@@ -59,10 +59,9 @@ public final class TimelineCheck {
             return Divergence.UNKNOWN;
         }
         Position mine = local.get();
-        Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(leader, limit);
+        try (Connection connection = connections.replication(leader, deadline.atMost(QUERY_TIMEOUT));
                 Statement statement = connection.createStatement()) {
-            Connections.limit(connection, limit);
+            Connections.limit(connection, deadline.atMost(QUERY_TIMEOUT));
             return compare(mine, statement, leader, mayBeStandby, deadline);
         } catch (SQLException e) {
             throw Connections.failure("cannot compare timelines with " + leader.name(), e);
@@ -111,10 +110,9 @@ public final class TimelineCheck {
     }
 
     public Identity identify(Upstream other, Deadline deadline) throws PostgresException {
-        Deadline limit = deadline.atMost(QUERY_TIMEOUT);
-        try (Connection connection = connections.replication(other, limit);
+        try (Connection connection = connections.replication(other, deadline.atMost(QUERY_TIMEOUT));
                 Statement statement = connection.createStatement()) {
-            Connections.limit(connection, limit);
+            Connections.limit(connection, deadline.atMost(QUERY_TIMEOUT));
             return identify(statement);
         } catch (SQLException e) {
             throw Connections.failure(

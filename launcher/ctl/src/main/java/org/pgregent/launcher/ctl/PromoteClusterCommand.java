@@ -77,7 +77,8 @@ final class PromoteClusterCommand extends StandbyClusterCommand {
         }
         return server.get("bytes_not_received") instanceof Number bytes && bytes.longValue() > 0
                 ? Optional.of(source + " has " + bytes
-                        + " bytes of WAL that this cluster has not received. A promotion now would lose them.")
+                        + " bytes of WAL that this cluster has not received. A promotion now would lose them."
+                        + " If they do not arrive, set standby_cluster.host and port to this server alone.")
                 : Optional.empty();
     }
 }

@@ -49,8 +49,12 @@ final class ReinitCommand extends CtlCommand {
     @Override
     int run() throws CtlException {
         ClusterState state = MemberSelection.showCluster(terminal(), cluster(Optional.of(name)), name);
-        List<Member> replicas =
-                state.members().stream().filter(Roles.replica::matches).toList();
+        // The agent of a standby leader accepts the request only if it has diverged from the source.
+        List<Member> replicas = state.members().stream()
+                .filter(member -> Roles.replica.matches(member)
+                        || member.role().equals("standby_leader")
+                                && !member.text("state").equals(Optional.of("streaming")))
+                .toList();
         List<Member> chosen = chosen(replicas);
         if (chosen.isEmpty()) {
             return 0;
