@@ -163,9 +163,6 @@ public record ConfigPlan(
         boolean byRole = ROLES.stream()
                 .anyMatch(role -> settings.dynamic().containsKey("pg_hba" + role)
                         || texts(settings.dynamic().get("parameters" + role)).containsKey("hba_file"));
-        if (settings.replication().standbyCluster().isPresent()) {
-            return Optional.of("the pg_hba.conf of the standby cluster's source is unknown");
-        }
         boolean otherFile = settings.parameters().containsKey("hba_file")
                 || config.parameters().containsKey("hba_file");
         if (settings.hba().isEmpty() || !config.pgHba().isEmpty() || byRole || otherFile) {
