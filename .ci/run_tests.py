@@ -26,7 +26,8 @@ import xml.etree.ElementTree as xml
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 # The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
-SLOWEST = ["EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
+SLOWEST = ["LogicalSlotsIT", "TwoSitesIT",
+           "EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
            "KubernetesContractIT"]
 
 # These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.

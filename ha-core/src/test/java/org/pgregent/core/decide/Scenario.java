@@ -688,7 +688,10 @@ final class Scenario {
                 .map(text -> text.split("/"))
                 .map(parts -> new RecoveryMemory.DivergenceResult(
                         new RecoveryMemory.ComparedLeader(
-                                new NodeName(parts[0]), Optional.of(new Timeline(Long.parseLong(parts[1])))),
+                                new NodeName(parts[0]),
+                                Optional.of(parts[1])
+                                        .filter(known -> !known.isEmpty())
+                                        .map(known -> new Timeline(Long.parseLong(known)))),
                         TaskView.Divergence.valueOf(parts[2]),
                         ago("judged").orElse(NOW),
                         memory.has("restarted")));
