@@ -10,6 +10,7 @@ import java.sql.Statement;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
@@ -134,12 +135,26 @@ class LogicalSlotsIT {
                 PUBLICATION orders WITH (create_slot = false, copy_data = false)""".formatted(ports, harness.cluster().password()));
     }
 
+    private static boolean hasSynchronousStandby(ClusterHarness harness) throws InterruptedException {
+        return harness.client().members().orElse(Map.of()).values().stream()
+                .anyMatch(member -> member.role().equals("sync_standby"));
+    }
+
     private static void changePrimary(ClusterHarness harness, boolean crash) throws Exception {
         DemoNode old = harness.leader();
-        harness.await("a synchronous standby", () -> harness.client().members().orElse(Map.of()).values().stream()
-                .anyMatch(member -> member.role().equals("sync_standby")));
+        harness.await("a synchronous standby", () -> hasSynchronousStandby(harness));
         if (crash) {
-            harness.killPostgres(old);
+            // If the synchronous standby answers too slowly, the leader rightly restarts PostgreSQL. Crash it again
+            // then.
+            harness.await("a failover", () -> {
+                if (harness.status(old, "/primary").equals(Optional.of(200)) && hasSynchronousStandby(harness)) {
+                    harness.killPostgres(old);
+                }
+                return harness.client()
+                        .leader()
+                        .filter(leader -> !leader.equals(old))
+                        .isPresent();
+            });
         } else {
             assertThat(SwitchoverIT.requestHandover(
                             harness, old, "/switchover", "{\"leader\": \"" + old.name() + "\"}"))
