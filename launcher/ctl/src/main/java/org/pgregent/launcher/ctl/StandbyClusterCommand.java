@@ -89,7 +89,7 @@ abstract class StandbyClusterCommand extends CtlCommand {
         }
     }
 
-    /** An agent accepts a restore_command only from an authenticated caller. Whoever may write to the DCS is one. */
+    /** Writes the change to the DCS, because an agent accepts a restore_command only with authentication. */
     private boolean patchInDcs(Cluster cluster, Map<String, Object> change) throws CtlException {
         Optional<Cluster.SharedConfig> before = connector().apiUrl().isPresent() ? Optional.empty() : cluster.config();
         return before.isPresent()
