@@ -83,7 +83,6 @@ public final class RestServer implements AutoCloseable {
         ErrorHandler errors = new ErrorHandler();
         errors.setShowStacks(false);
         errors.setShowCauses(false);
-        errors.setShowOrigin(false);
         server.setErrorHandler(errors);
         requestTimeout = new RequestReadTimeout(readTimeout);
         handler = new ApiHandler(api, config, requestTimeout);
