@@ -44,11 +44,16 @@ public final class PluginDirectory {
     /** Returns the {@code plugins} directory next to the agent's jar, or empty if it is missing or the agent does not run from a jar. */
     public static Optional<Path> defaultLocation() {
         CodeSource source = PluginDirectory.class.getProtectionDomain().getCodeSource();
-        if (source == null || source.getLocation() == null) {
+        return source == null || source.getLocation() == null ? Optional.empty() : nextTo(source.getLocation());
+    }
+
+    static Optional<Path> nextTo(URL location) {
+        // A jar that is nested in another one, as in a Spring Boot application, has no directory.
+        if (!location.getProtocol().equals("file")) {
             return Optional.empty();
         }
         try {
-            Path jar = Path.of(source.getLocation().toURI());
+            Path jar = Path.of(location.toURI());
             return Files.isRegularFile(jar)
                     ? Optional.of(jar.resolveSibling(DEFAULT_NAME)).filter(Files::exists)
                     : Optional.empty();

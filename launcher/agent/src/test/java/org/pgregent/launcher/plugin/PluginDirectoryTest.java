@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import java.io.IOException;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -111,6 +112,12 @@ class PluginDirectoryTest {
     private List<String> problems() {
         return catchThrowableOfType(ConfigException.class, () -> PluginDirectory.load(directory))
                 .problems();
+    }
+
+    @Test
+    void aNestedJarHasNoDefaultDirectory() throws Exception {
+        URI nested = URI.create("jar:file:/opt/app.jar!/BOOT-INF/lib/pgregent-agent.jar");
+        assertThat(PluginDirectory.nextTo(nested.toURL())).isEmpty();
     }
 
     @Test
