@@ -1,6 +1,7 @@
 package org.pgregent.dcs.spi;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
@@ -41,6 +42,16 @@ public interface DcsProvider {
      */
     default Dcs connectAsClient(DcsConfig config) throws DcsException {
         return connect(config);
+    }
+
+    /**
+     * Returns the addresses that {@link #connect} will bind for an embedded server. An agent that runs inside an
+     * application refuses to start if one of them is in use.
+     *
+     * @throws DcsRefusedException if the configuration is invalid, as for {@link #connect}
+     */
+    default List<HostPort> listenAddresses(DcsConfig config) throws DcsException {
+        return List.of();
     }
 
     /**

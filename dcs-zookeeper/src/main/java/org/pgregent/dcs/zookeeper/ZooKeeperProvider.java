@@ -1,12 +1,14 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 
@@ -36,7 +38,12 @@ public final class ZooKeeperProvider implements DcsProvider {
             return client(settings, config);
         }
         EmbeddedServerSupervisor supervisor = EmbeddedServerSupervisor.start(embedded.get());
-        return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), supervisor::close);
+        try {
+            return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), supervisor::close);
+        } catch (RuntimeException | Error e) {
+            supervisor.close();
+            throw e;
+        }
     }
 
     /** Connects as a client only. It does not start an embedded server, but uses those of the running agents. */
@@ -49,6 +56,14 @@ public final class ZooKeeperProvider implements DcsProvider {
     private static Dcs client(ZooKeeperSettings settings, DcsConfig config) {
         ZooKeeperDcs dcs = new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), () -> {});
         return settings.chroot().isEmpty() ? dcs : new ChrootedDcs(dcs, settings.chroot());
+    }
+
+    @Override
+    public List<HostPort> listenAddresses(DcsConfig config) throws DcsException {
+        return EmbeddedSettings.parse(config.section(), config.settings())
+                .map(EmbeddedSettings::own)
+                .map(own -> List.of(own.peer(), own.election(), own.client()))
+                .orElse(List.of());
     }
 
     /** Validates the configuration without connecting, because {@link #connect} would start the embedded server. */

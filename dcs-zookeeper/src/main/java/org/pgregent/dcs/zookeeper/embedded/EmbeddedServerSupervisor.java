@@ -11,6 +11,8 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
 import org.slf4j.Logger;
@@ -31,6 +33,9 @@ public final class EmbeddedServerSupervisor {
     private static final Duration RECONCILE_EVERY = Duration.ofSeconds(2);
     private static final Duration BACKOFF_MIN = Duration.ofSeconds(1);
     private static final Duration BACKOFF_MAX = Duration.ofSeconds(30);
+
+    /** The settings of this JVM's server. There can be only one, because ZooKeeper keeps its settings in static state. */
+    private static final AtomicReference<EmbeddedSettings> IN_THIS_JVM = new AtomicReference<>();
 
     private final EmbeddedSettings settings;
     private final Optional<ZooKeeperTls> tls;
@@ -59,9 +64,19 @@ public final class EmbeddedServerSupervisor {
         thread.setDaemon(true);
     }
 
-    /** Starts the supervisor thread. Does not wait for the server, which may need a long time to reach a quorum. */
-    public static EmbeddedServerSupervisor start(EmbeddedSettings settings) {
+    /**
+     * Starts the supervisor thread. Does not wait for the server, which may need a long time to reach a quorum.
+     *
+     * @throws DcsRefusedException if this JVM already has an embedded server
+     */
+    public static EmbeddedServerSupervisor start(EmbeddedSettings settings) throws DcsRefusedException {
         EmbeddedServerSupervisor supervisor = new EmbeddedServerSupervisor(settings);
+        EmbeddedSettings other = IN_THIS_JVM.compareAndExchange(null, settings);
+        if (other != null) {
+            throw new DcsRefusedException("zookeeper.embedded cannot start server " + settings.id()
+                    + ", because this JVM already runs server " + other.id() + " in " + other.dataDir()
+                    + ": close that agent first, run this agent in another JVM, or use zookeeper.hosts instead");
+        }
         supervisor.thread.start();
         return supervisor;
     }
@@ -76,6 +91,8 @@ public final class EmbeddedServerSupervisor {
             }
         } catch (InterruptedException e) {
             LOG.debug("The supervisor thread of the embedded ZooKeeper server was interrupted and exits", e);
+        } finally {
+            IN_THIS_JVM.set(null);
         }
     }
 

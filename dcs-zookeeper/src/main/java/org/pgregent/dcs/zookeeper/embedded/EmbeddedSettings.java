@@ -216,7 +216,7 @@ public record EmbeddedSettings(
         return secret;
     }
 
-    Server own() {
+    public Server own() {
         return servers.get(id);
     }
 

@@ -3,12 +3,14 @@ package org.pgregent.launcher.plugin;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.dcs.spi.HostPort;
 
 /** Wraps a plug-in's DCS provider and caches its name, sections and shortest TTL. */
 final class PluginProvider implements DcsProvider {
@@ -56,6 +58,11 @@ final class PluginProvider implements DcsProvider {
     @Override
     public Dcs connectAsClient(DcsConfig config) throws DcsException {
         return new PluginDcs(context.call(() -> plugin.connectAsClient(config)), context);
+    }
+
+    @Override
+    public List<HostPort> listenAddresses(DcsConfig config) throws DcsException {
+        return context.call(() -> plugin.listenAddresses(config));
     }
 
     @Override
