@@ -103,6 +103,15 @@ class ClassPathTest {
         }
     }
 
+    /** An application that imports the BOM would also get the versions that its parent or its imports manage. */
+    @Test
+    void theBomManagesOnlyOurOwnArtifacts() throws IOException {
+        String bom = Files.readString(ROOT.resolve("launcher/bom/pom.xml"));
+        assertThat(bom)
+                .doesNotContain("<parent>", "<scope>import")
+                .doesNotContainPattern("<dependency>\\s*+(?!<groupId>org\\.pgregent<)");
+    }
+
     @ParameterizedTest
     @MethodSource("stores")
     void oneDcsModulePullsInNoOthersLibraries(DcsModule dcs) throws IOException {
