@@ -1,6 +1,7 @@
 package org.pgregent;
 
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -11,7 +12,9 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.run.EmbeddedConfig;
 import org.pgregent.launcher.run.EmbeddedNode;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -21,11 +24,20 @@ import org.slf4j.LoggerFactory;
  * processes. The JVM must not run as root. The DCS (distributed configuration store) provider, such as
  * {@code dcs-zookeeper}, is found on the class path or in the plug-in directory. All methods are thread-safe.
  *
+ * <pre>{@code
+ * try (PgRegent agent = PgRegent.builder("main", "n1").yaml(file).onFailure(health::down).start()) {
+ *     ...
+ * }
+ * }</pre>
+ *
  * <p>The agent logs through SLF4J, installs no signal handlers and never exits the JVM. Unless it was started from a
  * daemon thread, it keeps the JVM alive until it terminates. If the JVM dies without {@link #close}, PostgreSQL keeps
  * running; a separate guard process kills a primary before another node can take over. The same applies after an
- * internal error: the agent terminates, {@link #await} returns 1 or throws, and the application should start a new
- * agent.
+ * internal error: the agent terminates and calls the listener of {@link Builder#onFailure}, and the application should
+ * start a new agent.
+ *
+ * <p>An embedded ZooKeeper server sets system properties whose names begin with {@code zookeeper.}, and adds two entries
+ * to the JAAS configuration. A JVM can run only one such server at a time.
  *
  * <p>Run the JVM with {@code -Djdk.lang.Process.launchMechanism=FORK}; otherwise it cannot start processes after its
  * JRE has been updated on disk. On Java 21 and later, {@code -Dsun.net.inetaddr.stale.ttl=604800} keeps the DCS
@@ -39,6 +51,7 @@ public final class PgRegent implements AutoCloseable {
 
     private final EmbeddedNode node;
     private final RoleListener listener;
+    private final Consumer<? super PgRegentException> failureListener;
     private final CountDownLatch startupDone = new CountDownLatch(1);
     private final CompletableFuture<Integer> exitCode = new CompletableFuture<>();
     private final ExecutorService listenerExecutor = Executors.newSingleThreadExecutor(task -> {
@@ -46,59 +59,163 @@ public final class PgRegent implements AutoCloseable {
         thread.setDaemon(true);
         return thread;
     });
+    private volatile boolean started;
     private volatile Role role = Role.NONE;
     private volatile Optional<String> leader = Optional.empty();
 
-    /** Configures and starts an agent. Obtain a builder from {@link PgRegent#from(Path)} or {@link PgRegent#from(Map)}. */
+    /**
+     * Configures and starts an agent. The methods set keys of the YAML configuration, and a later call overrides an
+     * earlier one for the same key. {@code PATRONI_*} environment variables are ignored. Not thread-safe.
+     *
+     * <pre>{@code
+     * PgRegent agent = PgRegent.builder("main", "n1")
+     *         .restApi("10.0.0.1", 8008)
+     *         .postgres("10.0.0.1", 5432)
+     *         .dataDirectory(Path.of("/var/lib/app/data"))
+     *         .superuser("postgres", superuserPassword)
+     *         .replicationUser("replicator", replicationPassword)
+     *         .pgHba("host all all 10.0.0.0/24 scram-sha-256", "host replication all 10.0.0.0/24 scram-sha-256")
+     *         .etcd("10.0.0.7:2379", "10.0.0.8:2379", "10.0.0.9:2379")
+     *         .bootstrap()
+     *         .start();
+     * }</pre>
+     */
     public static final class Builder {
 
-        private interface NodeFactory {
-            EmbeddedNode create(Consumer<Cycle> watcher) throws ConfigException;
-        }
+        private EmbeddedConfig config = EmbeddedConfig.EMPTY;
+        private RoleListener roleListener = role -> {};
+        private Consumer<? super PgRegentException> failureListener = failure -> {};
 
-        private final NodeFactory nodeFactory;
-        private RoleListener listener = role -> {};
+        private Builder() {}
 
-        private Builder(NodeFactory nodeFactory) {
-            this.nodeFactory = nodeFactory;
-        }
-
-        /** Sets the listener for role changes, replacing any earlier one. The initial role, {@link Role#NONE}, is not reported. */
-        public Builder onRole(RoleListener roleListener) {
-            listener = roleListener;
+        /** Adds a YAML file, or a directory of YAML files. It is read at startup and by each {@link #reload}. */
+        public Builder yaml(Path file) {
+            config = config.with(file);
             return this;
         }
 
         /**
-         * Reads the configuration, locks the state directory and starts the agent. Does not wait for the DCS,
-         * PostgreSQL or a leader; {@link PgRegent#await} reports failures that occur later.
+         * Adds a nested map with the same structure as the YAML file. It is read at startup and by each
+         * {@link #reload}. A list may also be given as a map with the keys 0, 1, and so on, as Spring Boot binds it.
+         */
+        public Builder settings(Map<String, ?> settings) {
+            config = config.with(settings);
+            return this;
+        }
+
+        /** Sets {@code restapi.listen}. A wildcard address also requires {@code restapi.connect_address}. */
+        public Builder restApi(String host, int port) {
+            return set(List.of("restapi", "listen"), new HostPort(host, port).toString());
+        }
+
+        /** Sets {@code postgresql.listen}. A wildcard address also requires {@code postgresql.connect_address}. */
+        public Builder postgres(String host, int port) {
+            return set(List.of("postgresql", "listen"), new HostPort(host, port).toString());
+        }
+
+        /** Sets {@code postgresql.data_dir}. */
+        public Builder dataDirectory(Path directory) {
+            return set(List.of("postgresql", "data_dir"), directory.toString());
+        }
+
+        /** Sets {@code postgresql.authentication.superuser}. */
+        public Builder superuser(String name, String password) {
+            return user("superuser", name, password);
+        }
+
+        /** Sets {@code postgresql.authentication.replication}. */
+        public Builder replicationUser(String name, String password) {
+            return user("replication", name, password);
+        }
+
+        /** Sets {@code postgresql.pg_hba}, the lines of {@code pg_hba.conf}. */
+        public Builder pgHba(String... lines) {
+            return set(List.of("postgresql", "pg_hba"), List.of(lines));
+        }
+
+        /** Sets one server parameter in {@code postgresql.parameters}. */
+        public Builder parameter(String name, String value) {
+            return set(List.of("postgresql", "parameters", name), value);
+        }
+
+        /** Sets {@code etcd3.hosts}, each as {@code host:port}. This requires {@code pgregent-dcs-etcd}. */
+        public Builder etcd(String... hosts) {
+            return set(List.of("etcd3", "hosts"), List.of(hosts));
+        }
+
+        /** Sets {@code zookeeper.hosts}, each as {@code host:port}. This requires {@code pgregent-dcs-zookeeper}. */
+        public Builder zooKeeper(String... hosts) {
+            return set(List.of("zookeeper", "hosts"), List.of(hosts));
+        }
+
+        /**
+         * Lets this node run {@code initdb} if the cluster does not exist yet. Without this call or a {@code bootstrap}
+         * section, the node waits until another node has created the cluster.
+         */
+        public Builder bootstrap() {
+            return set(List.of("bootstrap"), Map.of());
+        }
+
+        private Builder user(String purpose, String name, String password) {
+            return set(
+                    List.of("postgresql", "authentication", purpose), Map.of("username", name, "password", password));
+        }
+
+        private Builder set(List<String> key, Object value) {
+            config = config.with(key, value);
+            return this;
+        }
+
+        /** Sets the listener for role changes, replacing any earlier one. The initial role, {@link Role#NONE}, is not reported. */
+        public Builder onRole(RoleListener listener) {
+            roleListener = listener;
+            return this;
+        }
+
+        /**
+         * Sets the listener for a failure that terminates the agent after {@link #start} has succeeded, replacing any
+         * earlier one. It is called at most once, on the agent's thread, after the agent has released its ports and
+         * locks. It may therefore close the application or start a new agent.
+         */
+        public Builder onFailure(Consumer<? super PgRegentException> listener) {
+            failureListener = listener;
+            return this;
+        }
+
+        /**
+         * Reads the configuration, locks the state directory, binds the port of the REST API and starts the agent. Does
+         * not wait for the DCS, PostgreSQL or a leader. A later failure is logged and reported to {@link #onFailure}.
          *
-         * @throws PgRegentException if the configuration is invalid, the JVM runs as root, or the state directory is
-         *     unusable or locked by another agent
+         * @throws PgRegentException if the configuration is invalid, the JVM runs as root, the state directory is
+         *     unusable or locked by another agent, a port of the REST API or of the embedded ZooKeeper server is in
+         *     use, or this JVM already runs an embedded ZooKeeper server
          * @throws InterruptedException if the calling thread is interrupted; the agent then shuts down
          */
         public PgRegent start() throws PgRegentException, InterruptedException {
-            return new PgRegent(nodeFactory, listener).startAndWait();
+            return new PgRegent(this).startAndWait();
         }
     }
 
-    /** Returns a builder for a YAML file, or a directory of YAML files. {@code PATRONI_*} environment variables are ignored. */
+    /** Returns a builder for the member {@code name} of the cluster {@code scope}. */
+    public static Builder builder(String scope, String name) {
+        return new Builder().settings(Map.of("scope", scope, "name", name));
+    }
+
+    /** Returns a builder for a YAML file, or a directory of YAML files; see {@link Builder#yaml}. */
     public static Builder from(Path configuration) {
-        return new Builder(watcher -> EmbeddedNode.of(configuration, watcher));
+        return new Builder().yaml(configuration);
     }
 
-    /**
-     * Returns a builder for a nested map with the same structure as the YAML file. The map is read at startup and again
-     * by each {@link #reload}. {@code PATRONI_*} environment variables are ignored.
-     */
+    /** Returns a builder for a nested map with the same structure as the YAML file; see {@link Builder#settings}. */
     public static Builder from(Map<String, Object> configuration) {
-        return new Builder(watcher -> EmbeddedNode.of(configuration, watcher));
+        return new Builder().settings(configuration);
     }
 
-    private PgRegent(Builder.NodeFactory nodeFactory, RoleListener listener) throws PgRegentException {
-        this.listener = listener;
+    private PgRegent(Builder builder) throws PgRegentException {
+        this.listener = builder.roleListener;
+        this.failureListener = builder.failureListener;
         try {
-            this.node = nodeFactory.create(this::updateFromCycle);
+            this.node = new EmbeddedNode(builder.config, this::updateFromCycle);
         } catch (ConfigException e) {
             throw new PgRegentException(e.problems());
         }
@@ -112,29 +229,43 @@ public final class PgRegent implements AutoCloseable {
             node.stop();
             throw e;
         }
-        if (exitCode.isCompletedExceptionally()) {
+        if (!started) {
             await();
         }
         return this;
     }
 
     private void run() {
-        CompletableFuture<Integer> result = new CompletableFuture<>();
         try {
-            result.complete(node.run(startupDone::countDown));
-        } catch (ConfigException | RuntimeException | Error e) {
-            result.completeExceptionally(e);
+            int code = node.run(() -> {
+                started = true;
+                startupDone.countDown();
+            });
+            terminate(
+                    code == 0 ? Optional.empty() : Optional.of(new PgRegentException(List.of(node.exitMessage()))),
+                    () -> exitCode.complete(code));
+        } catch (ConfigException e) {
+            terminate(Optional.of(new PgRegentException(e.problems())), () -> exitCode.completeExceptionally(e));
+        } catch (RuntimeException | Error e) {
+            terminate(
+                    Optional.of(new PgRegentException("an internal error occurred: " + e, e)),
+                    () -> exitCode.completeExceptionally(e));
         }
+    }
+
+    /** Completes the agent's termination. A failure during startup is not reported here, because start() throws it. */
+    private void terminate(Optional<PgRegentException> failure, Runnable completeExitCode) {
+        Optional<PgRegentException> reported = failure.filter(any -> started);
+        reported.ifPresent(e -> LOG.error("The agent has terminated: {}", e.getMessage(), e.getCause()));
         setRole(Role.NONE);
         awaitListener();
-        result.whenComplete((code, failure) -> {
-            if (failure == null) {
-                exitCode.complete(code);
-            } else {
-                exitCode.completeExceptionally(failure);
-            }
-        });
+        completeExitCode.run();
         startupDone.countDown();
+        try {
+            reported.ifPresent(failureListener);
+        } catch (RuntimeException | Error e) {
+            LOG.error("The failure listener threw an exception", e);
+        }
     }
 
     /** Waits up to 2 s for pending listener calls. The limit avoids a deadlock if the listener calls {@link #close}. */
@@ -239,7 +370,7 @@ public final class PgRegent implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (PgRegentException | IllegalStateException e) {
-            LOG.warn("The agent did not shut down cleanly: {}", e.getMessage());
+            LOG.debug("The agent had already terminated with a failure, which was logged then", e);
         }
     }
 }

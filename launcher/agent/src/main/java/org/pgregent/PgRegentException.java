@@ -2,7 +2,17 @@ package org.pgregent;
 
 import java.util.List;
 
-/** Thrown if the agent cannot start because of its configuration or its environment, such as a locked state directory. */
+/**
+ * The reason why an agent could not start or has terminated, such as an invalid configuration or a port that is in use.
+ *
+ * <pre>{@code
+ * try {
+ *     agent = PgRegent.from(file).start();
+ * } catch (PgRegentException e) {
+ *     e.problems().forEach(System.err::println);
+ * }
+ * }</pre>
+ */
 public final class PgRegentException extends Exception {
 
     private static final long serialVersionUID = 1L;
@@ -12,6 +22,11 @@ public final class PgRegentException extends Exception {
     PgRegentException(List<String> problems) {
         super(String.join("\n", problems));
         this.problems = List.copyOf(problems);
+    }
+
+    PgRegentException(String problem, Throwable cause) {
+        this(List.of(problem));
+        initCause(cause);
     }
 
     /**

@@ -1,6 +1,14 @@
 package org.pgregent;
 
-/** The current role of this node's PostgreSQL server. Later versions may add constants. */
+/**
+ * The current role of this node's PostgreSQL server. Later versions may add constants.
+ *
+ * <pre>{@code
+ * if (agent.role() == Role.PRIMARY) {
+ *     runNightlyReport();
+ * }
+ * }</pre>
+ */
 public enum Role {
     /** PostgreSQL accepts writes, and this node holds the leader key or remains primary under failsafe mode. */
     PRIMARY,

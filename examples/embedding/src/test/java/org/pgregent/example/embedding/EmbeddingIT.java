@@ -85,6 +85,7 @@ class EmbeddingIT {
     void managesPostgresAndShutsDownCleanly() throws Exception {
         Path configuration = configure();
         exampleBecomesPrimaryAndExitsOnASignal(configuration);
+        assertThat(log()).contains("INFO org.pgregent").doesNotContain("INFO org.apache.");
         assertThat(postgresRuns()).isFalse();
         restartsTheNodeInThisJvm(configuration);
         assertThat(postgresRuns()).isFalse();
@@ -134,9 +135,14 @@ class EmbeddingIT {
         }
     }
 
-    private static void restartsTheNodeInThisJvm(Path configuration) throws Exception {
+    private void restartsTheNodeInThisJvm(Path configuration) throws Exception {
         BlockingQueue<Role> roles = new LinkedBlockingQueue<>();
-        try (PgRegent agent = PgRegent.from(configuration).onRole(roles::add).start()) {
+        try (PgRegent agent = PgRegent.builder("embedded", "n1")
+                .yaml(configuration)
+                .parameter("work_mem", "7MB")
+                .pgHba("host all all 127.0.0.0/8 scram-sha-256")
+                .onRole(roles::add)
+                .start()) {
             // Wait for the PRIMARY role, because the restarted node may report itself as a replica first.
             awaitRole(roles, Role.PRIMARY);
             long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
@@ -148,6 +154,8 @@ class EmbeddingIT {
                         .isNegative();
                 TimeUnit.MILLISECONDS.sleep(20);
             }
+            assertThat(directory.resolve("data/postgresql.conf")).content().contains("work_mem = '7MB'");
+            assertThat(directory.resolve("data/pg_hba.conf")).content().contains("127.0.0.0/8");
             assertThatThrownBy(() -> PgRegent.from(configuration).start())
                     .as("starting a second agent on the same data directory")
                     .isInstanceOf(PgRegentException.class);

@@ -51,6 +51,7 @@ public final class Node implements NodeLifecycle {
     private final AtomicReference<RestServer> rest = new AtomicReference<>();
     private final List<Consumer<StatusBoard.Cycle>> watchers = new ArrayList<>();
     private Optional<LauncherConfig> changed = Optional.empty();
+    private Optional<Runnable> onListening = Optional.empty();
 
     /** {@code reloadListener} passes each reloaded configuration to components outside the agent, such as logging. */
     public Node(
@@ -69,6 +70,19 @@ public final class Node implements NodeLifecycle {
     /** Registers a callback for each HA cycle; see {@link StatusBoard#onCycle}. Must be called before {@link #run}. */
     void onCycle(Consumer<StatusBoard.Cycle> watcher) {
         watchers.add(watcher);
+    }
+
+    /**
+     * Makes {@link #run} bind the REST port before it waits for the DCS, fail if a port of an embedded DCS server is in
+     * use, and then call {@code callback}. Must be called before {@link #run}.
+     */
+    void listenEarly(Runnable callback) {
+        onListening = Optional.of(callback);
+    }
+
+    /** Returns the reason that the HA loop gave for its exit, or empty if it has not decided to exit. */
+    Optional<String> exitMessage() {
+        return Optional.ofNullable(agent.get()).flatMap(Agent::exitMessage);
     }
 
     @Override
@@ -101,7 +115,14 @@ public final class Node implements NodeLifecycle {
             LOG.debug("Created the PostgreSQL adapter {} and the guard client {}", postgres, guard);
             postgres.cleanUpAfterPreviousAgent();
             try {
+                if (onListening.isPresent()) {
+                    DcsPorts.requireFree(config);
+                }
                 dcs = Optional.of(injector.getInstance(Dcs.class));
+                if (onListening.isPresent()) {
+                    startRestEarly();
+                    onListening.get().run();
+                }
                 injector.getInstance(DuplicateNameCheck.class).check(stopping::get, new WaitingForTheDcs());
                 if (stopping.get()) {
                     LOG.info("Shutting down before the DCS was reached");
@@ -129,6 +150,18 @@ public final class Node implements NodeLifecycle {
         }
     }
 
+    /** Starts a REST API that answers only failsafe requests until the DCS is reached. */
+    private void startRestEarly() throws ConfigException {
+        agent.set(injector.getInstance(Agent.class));
+        try {
+            if (rest.get() == null) {
+                rest.set(RestServer.startForFailsafe(config.rest(), injector.getInstance(RestApi.class)));
+            }
+        } catch (IOException e) {
+            throw new ConfigException(e.getMessage());
+        }
+    }
+
     private final class WaitingForTheDcs implements DuplicateNameCheck.Outage {
 
         /** In failsafe mode, starts the REST API early: the primary demotes itself if a member does not answer it. */
@@ -141,13 +174,7 @@ public final class Node implements NodeLifecycle {
             agent.get()
                     .prepareForFailsafeRequests(
                             injector.getInstance(SavedFailsafeKey.class).read());
-            try {
-                if (rest.get() == null) {
-                    rest.set(RestServer.startForFailsafe(config.rest(), injector.getInstance(RestApi.class)));
-                }
-            } catch (IOException e) {
-                throw new ConfigException(e.getMessage());
-            }
+            startRestEarly();
         }
 
         @Override
