@@ -26,6 +26,7 @@
     <module>dcs-consul</module>
     <module>dcs-kubernetes</module>
     <module>dcs-zookeeper</module>
+    <module>clients/jdbc</module>
     <module>launcher/agent</module>
     <module>launcher/ctl</module>
     <module>launcher/bundle</module>

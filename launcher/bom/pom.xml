@@ -57,6 +57,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-jdbc</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>pgregent-pg-adapter</artifactId>
         <version>${project.version}</version>
       </dependency>

@@ -1,0 +1,156 @@
+package org.pgregent.jdbc;
+
+import java.io.IOException;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandlers;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Flow;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
+
+/** Follows one agent until its thread is interrupted: by its event stream if it has one, and otherwise by polling. */
+final class AgentWatcher implements Runnable {
+
+    static final Duration TIMEOUT = Duration.ofSeconds(5);
+
+    private static final Logger LOG = System.getLogger(AgentWatcher.class.getName());
+
+    /** The agent sends a keep-alive comment every 10 s. */
+    private static final Duration SILENCE_MAX = Duration.ofSeconds(15);
+
+    private static final Duration RETRY_INTERVAL = Duration.ofMillis(500);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
+    private static final int POLLS_BEFORE_NEXT_STREAM = 5;
+
+    private final HttpClient http;
+    private final URI agent;
+    private final Consumer<Report> reports;
+    private boolean failing;
+
+    AgentWatcher(HttpClient http, URI agent, Consumer<Report> reports) {
+        this.http = http;
+        this.agent = agent;
+        this.reports = reports;
+    }
+
+    /** Sends a request with a time limit that, unlike {@link HttpRequest#timeout}, also covers the response body. */
+    static HttpResponse<String> send(HttpClient http, HttpRequest request, Duration timeout)
+            throws IOException, InterruptedException {
+        CompletableFuture<HttpResponse<String>> response = http.sendAsync(request, BodyHandlers.ofString());
+        try {
+            return response.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
+        } catch (ExecutionException e) {
+            throw new IOException(request.uri() + ": " + e.getCause(), e);
+        } catch (TimeoutException e) {
+            throw new IOException(request.uri() + " did not answer within " + timeout.toSeconds() + " s", e);
+        } finally {
+            response.cancel(true);
+        }
+    }
+
+    @Override
+    public void run() {
+        try {
+            while (true) {
+                try {
+                    if (!stream()) {
+                        poll();
+                        continue;
+                    }
+                } catch (IOException | IllegalArgumentException e) {
+                    LOG.log(failing ? Level.DEBUG : Level.INFO, "The agent at {0} is unavailable: {1}", agent, e);
+                    failing = true;
+                }
+                reports.accept(Report.NONE);
+                Thread.sleep(RETRY_INTERVAL.toMillis());
+            }
+        } catch (InterruptedException closed) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void poll() throws IOException, InterruptedException {
+        for (int i = 0; i < POLLS_BEFORE_NEXT_STREAM; i++) {
+            HttpResponse<String> response =
+                    send(http, HttpRequest.newBuilder(agent.resolve("cluster")).build(), TIMEOUT);
+            if (response.statusCode() != 200) {
+                throw new IOException("GET /cluster returned status " + response.statusCode());
+            }
+            report(response.body(), false);
+            Thread.sleep(POLL_INTERVAL.toMillis());
+        }
+    }
+
+    /** Reads the event stream until it ends. Returns false if there was no event, as with Patroni. */
+    private boolean stream() throws IOException, InterruptedException {
+        Lines lines = new Lines();
+        CompletableFuture<?> response = http.sendAsync(
+                HttpRequest.newBuilder(agent.resolve("regent/topology")).build(),
+                BodyHandlers.fromLineSubscriber(lines));
+        response.whenComplete((result, failure) -> {
+            LOG.log(Level.DEBUG, "The event stream of " + agent + " has ended", failure);
+            lines.queue.add(Optional.empty());
+        });
+        boolean received = false;
+        try {
+            while (true) {
+                Optional<String> line = lines.queue.poll(SILENCE_MAX.toNanos(), TimeUnit.NANOSECONDS);
+                if (line == null) {
+                    throw new IOException("it has sent nothing for " + SILENCE_MAX.toSeconds() + " s");
+                } else if (line.isEmpty()) {
+                    return received;
+                } else if (line.get().startsWith("data:")) {
+                    report(line.get().substring("data:".length()), true);
+                    received = true;
+                }
+            }
+        } finally {
+            lines.subscription.thenAccept(Flow.Subscription::cancel);
+            response.cancel(true);
+        }
+    }
+
+    private void report(String json, boolean pushed) throws IOException {
+        reports.accept(Report.parse(json, pushed));
+        failing = false;
+    }
+
+    /** Queues the lines of a response. An empty element marks its end. */
+    private static final class Lines implements Flow.Subscriber<String> {
+        final BlockingQueue<Optional<String>> queue = new LinkedBlockingQueue<>();
+        final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
+
+        @Override
+        public void onSubscribe(Flow.Subscription started) {
+            subscription.complete(started);
+            started.request(Long.MAX_VALUE);
+        }
+
+        @Override
+        public void onNext(String line) {
+            queue.add(Optional.of(line));
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            // The response fails with the same exception, which is logged there.
+            onComplete();
+        }
+
+        @Override
+        public void onComplete() {
+            queue.add(Optional.empty());
+        }
+    }
+}

@@ -1,0 +1,64 @@
+package org.pgregent.jdbc;
+
+import java.io.IOException;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * One agent's view of the cluster.
+ *
+ * @param members empty if the agent cannot reach the DCS
+ * @param unbalanced the addresses of the members with the tag {@code noloadbalance}
+ * @param pushed whether the report came from an event stream, which also announces drains
+ */
+record Report(List<Member> members, Set<String> unbalanced, boolean draining, boolean pushed) {
+
+    static final Report NONE = new Report(List.of(), Set.of(), false, false);
+
+    /** Parses the response to {@code GET /cluster}, or an event of {@code GET /regent/topology}. */
+    static Report parse(String json, boolean pushed) throws IOException {
+        Map<?, ?> cluster = Json.object(json);
+        if (!(cluster.get("members") instanceof List<?> entries)) {
+            throw new IOException("the response has no list of members");
+        }
+        List<Member> members = new ArrayList<>();
+        Set<String> unbalanced = new HashSet<>();
+        for (Object entry : entries) {
+            if (entry instanceof Map<?, ?> fields && fields.containsKey("host") && fields.containsKey("api_url")) {
+                Member member = member(fields);
+                members.add(member);
+                if (fields.get("tags") instanceof Map<?, ?> tags && "true".equals(tags.get("noloadbalance"))) {
+                    unbalanced.add(member.address());
+                }
+            }
+        }
+        return new Report(List.copyOf(members), unbalanced, "true".equals(cluster.get("draining")), pushed);
+    }
+
+    private static Member member(Map<?, ?> fields) throws IOException {
+        try {
+            return new Member(
+                    String.valueOf(fields.get("name")),
+                    String.valueOf(fields.get("host")),
+                    fields.get("port") instanceof String port ? Integer.parseInt(port) : 5432,
+                    URI.create(String.valueOf(fields.get("api_url"))).resolve("/"),
+                    String.valueOf(fields.get("role")).endsWith("leader"),
+                    String.valueOf(fields.get("state")));
+        } catch (IllegalArgumentException e) {
+            throw new IOException("member " + fields.get("name") + " has an invalid port or api_url", e);
+        }
+    }
+
+    Optional<Member> leader() {
+        return members.stream().filter(Member::leader).findFirst();
+    }
+
+    Optional<String> leaderAddress() {
+        return leader().map(Member::address);
+    }
+}

@@ -1,0 +1,348 @@
+package org.pgregent.jdbc;
+
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.SQLTransientConnectionException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+import org.pgregent.jdbc.Servers.Probe;
+import org.pgregent.jdbc.Servers.Role;
+
+/**
+ * Chooses the server for the connections of one data source. One thread per server probes its role by SQL, so that a
+ * server that hangs delays no other. Another thread releases or aborts connections that must move. Thread-safe.
+ */
+final class Router {
+
+    private static final Logger LOG = System.getLogger(Router.class.getName());
+    private static final long IDLE_MILLIS = 1000;
+    private static final long URGENT_MILLIS = 25;
+    private static final long RECONNECT_MILLIS = 100;
+    private static final long DRAIN_MILLIS = 10;
+
+    private static final String PROBE = """
+            select pg_is_in_recovery(),
+                   case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_lsn()), 8) end,
+                   case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - '0/0'
+            """;
+
+    final Connector connector;
+    final boolean standbys;
+
+    private final Cluster cluster;
+    private final List<String> hosts;
+    private final long maxLagBytes;
+    private final Set<LogicalConnection> connections = ConcurrentHashMap.newKeySet();
+    private final ExecutorService threads = Executors.newCachedThreadPool(work -> Cluster.daemon("monitor", work));
+    private final AtomicInteger failures = new AtomicInteger();
+    private final AtomicInteger turn = new AtomicInteger();
+    private volatile Servers servers = new Servers(Topology.UNKNOWN, Map.of());
+    private volatile List<String> targets = List.of();
+    private volatile boolean announcesDrains;
+    private volatile boolean closed;
+
+    // Guarded by this.
+    private final Map<String, Monitor> monitors = new HashMap<>();
+    private final Map<String, Probe> probes = new HashMap<>();
+    private Optional<String> lastPrimary = Optional.empty();
+    private Cluster.@Nullable Subscription subscription;
+    private int waiters;
+
+    Router(Cluster cluster, Connector connector, List<String> hosts, boolean standbys, long maxLagBytes) {
+        this.cluster = cluster;
+        this.connector = connector;
+        this.hosts = hosts;
+        this.standbys = standbys;
+        this.maxLagBytes = maxLagBytes;
+    }
+
+    void add(LogicalConnection connection) {
+        connections.add(connection);
+    }
+
+    void remove(LogicalConnection connection) {
+        connections.remove(connection);
+    }
+
+    /** Returns whether new transactions must wait. */
+    boolean draining() {
+        return !standbys && servers.topology().draining(System.nanoTime());
+    }
+
+    boolean drainingFor(Duration time) {
+        return draining() && System.nanoTime() - servers.topology().drainStart().orElse(0) > time.toNanos();
+    }
+
+    /** Returns whether sessions should hold the lock that makes the leader wait for them. */
+    boolean announcesDrains() {
+        return announcesDrains;
+    }
+
+    boolean hasServer() {
+        return !targets.isEmpty();
+    }
+
+    /** Returns whether a connection to this server must move before its next transaction. */
+    boolean mustLeave(String address) {
+        return !targets.contains(address) && (standbys || isLost(address));
+    }
+
+    /** Returns whether connections to this server must be aborted, even within a transaction. */
+    boolean isLost(String address) {
+        return closed || (standbys ? servers.isLostStandby(address) : servers.isLostPrimary(address));
+    }
+
+    /** Returns a counter of broken connections. When it changes, idle connections may be broken too. */
+    int failures() {
+        return failures.get();
+    }
+
+    void reportFailure() {
+        failures.incrementAndGet();
+    }
+
+    /**
+     * Blocks until no drain is in progress and a server is available, and returns its address.
+     *
+     * @param failure the error of the caller's previous attempt, which is repeated only after a pause
+     */
+    synchronized String await(long deadline, @Nullable SQLException failure) throws SQLException {
+        if (subscription == null && !closed) {
+            subscription = cluster.observe(this::refresh);
+            threads.execute(this::maintainConnections);
+            refresh();
+        }
+        long start = System.nanoTime();
+        long earliest = failure == null ? start : start + TimeUnit.MILLISECONDS.toNanos(RECONNECT_MILLIS);
+        waiters++;
+        notifyAll();
+        try {
+            while (!closed) {
+                long now = System.nanoTime();
+                if (now - deadline > 0 && (failure != null || draining() || targets.isEmpty())) {
+                    throw timeout(failure);
+                } else if (targets.isEmpty()) {
+                    throwRejection(start);
+                } else if (!draining() && now - earliest >= 0) {
+                    return targets.get(Math.floorMod(turn.getAndIncrement(), targets.size()));
+                }
+                wait(RECONNECT_MILLIS);
+            }
+            throw new SQLException("the data source or its Cluster has been closed", "08003");
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new SQLException("interrupted while waiting for a server", "08001", e);
+        } finally {
+            waiters--;
+        }
+    }
+
+    /** Reports a wrong password, for example, at once. A standby alone does not count: it may not have the user yet. */
+    private void throwRejection(long since) throws SQLException {
+        Map<String, SQLException> rejections = new HashMap<>();
+        probes.forEach((address, probe) -> {
+            SQLException failure = probe.failure();
+            if (failure != null && probe.startNanos() - since > 0 && Connector.isRejection(failure)) {
+                rejections.put(address, failure);
+            }
+        });
+        for (Map.Entry<String, SQLException> entry : rejections.entrySet()) {
+            if (rejections.size() == monitors.size()
+                    || !standbys && servers.topology().agreedLeader().equals(Optional.of(entry.getKey()))) {
+                SQLException cause = entry.getValue();
+                throw new SQLException(entry.getKey() + ": " + cause.getMessage(), cause.getSQLState(), cause);
+            }
+        }
+    }
+
+    private SQLException timeout(@Nullable SQLException cause) {
+        StringBuilder text = new StringBuilder(standbys ? "no suitable standby" : "no primary");
+        text.append(" became available in time");
+        text.append(draining() ? "; a switchover is in progress" : "");
+        text.append(servers.topology().live() ? "" : "; no agent reports the cluster's members");
+        probes.forEach((address, probe) -> {
+            SQLException failure = probe.failure();
+            text.append("; ").append(address).append(": ");
+            text.append(
+                    failure != null
+                            ? failure.getMessage()
+                            : probe.role() == Role.PRIMARY ? "primary" : "standby, " + probe.lag() + " bytes behind");
+        });
+        return new SQLTransientConnectionException(text.toString(), "08001", cause);
+    }
+
+    /** Recomputes the usable servers after a report or a probe, and adapts the set of monitors. */
+    private synchronized void refresh() {
+        if (closed || cluster.isClosed()) {
+            close();
+            return;
+        }
+        Topology topology = cluster.topology();
+        Set<String> addresses = new HashSet<>(hosts);
+        topology.view().members().forEach(member -> addresses.add(member.address()));
+        addresses.addAll(topology.leaders());
+        // In pause mode, a primary continues to run after its agent has left the cluster.
+        lastPrimary.ifPresent(addresses::add);
+        monitors.keySet().retainAll(addresses);
+        probes.keySet().retainAll(addresses);
+        addresses.removeAll(monitors.keySet());
+        for (String address : addresses) {
+            Monitor monitor = new Monitor(address);
+            monitors.put(address, monitor);
+            threads.execute(monitor);
+        }
+        servers = new Servers(topology, Map.copyOf(probes));
+        Optional<String> primary = servers.primary();
+        if (primary.isPresent() && !primary.equals(lastPrimary)) {
+            LOG.log(standbys ? Level.DEBUG : Level.INFO, "The primary is {0}", primary.get());
+            lastPrimary = primary;
+        }
+        targets = standbys ? servers.standbys(maxLagBytes) : primary.stream().toList();
+        announcesDrains = !standbys && topology.pushed();
+        notifyAll();
+    }
+
+    private void maintainConnections() {
+        try {
+            Servers seen = servers;
+            while (!closed) {
+                synchronized (this) {
+                    if (seen.equals(servers)) {
+                        wait(draining() ? DRAIN_MILLIS : IDLE_MILLIS);
+                    }
+                    seen = servers;
+                }
+                connections.forEach(connection -> connection.maintain(this::execute));
+            }
+        } catch (InterruptedException stopped) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private synchronized void execute(Runnable work) {
+        if (!closed) {
+            threads.execute(work);
+        }
+    }
+
+    synchronized void close() {
+        closed = true;
+        targets = List.of();
+        if (subscription != null) {
+            subscription.close();
+        }
+        monitors.clear();
+        threads.shutdownNow();
+        connections.forEach(LogicalConnection::abortSocket);
+        notifyAll();
+    }
+
+    /** Probes one server over a connection of its own, which does not delay a drain. */
+    private final class Monitor implements Runnable {
+        private final String address;
+        private @Nullable Connection connection;
+
+        Monitor(String address) {
+            this.address = address;
+        }
+
+        @Override
+        public void run() {
+            try {
+                Probe probe;
+                do {
+                    probe = probe();
+                } while (publishAndWait(probe));
+            } catch (InterruptedException stopped) {
+                Thread.currentThread().interrupt();
+            } finally {
+                disconnect();
+            }
+        }
+
+        /** Returns false if this server is no longer monitored. */
+        private boolean publishAndWait(Probe probe) throws InterruptedException {
+            synchronized (Router.this) {
+                if (equals(monitors.get(address))) {
+                    probes.put(address, probe);
+                    refresh();
+                }
+                long start = System.nanoTime();
+                while (equals(monitors.get(address))) {
+                    long urgent = probe.role() == Role.DOWN ? RECONNECT_MILLIS : URGENT_MILLIS;
+                    long remaining = (waiters > 0 ? urgent : IDLE_MILLIS)
+                            - TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
+                    if (remaining <= 0) {
+                        return true;
+                    }
+                    Router.this.wait(remaining);
+                }
+                return false;
+            }
+        }
+
+        private Probe probe() {
+            long start = System.nanoTime();
+            boolean established = connection != null;
+            try {
+                if (connection == null) {
+                    connection = connector.open(address, true);
+                }
+                return query(connection, start);
+            } catch (SQLException e) {
+                LOG.log(Level.DEBUG, "The probe of {0} failed: {1}", address, e.getMessage());
+                disconnect();
+                if (established) {
+                    // Only this session may have been terminated, so a new connection decides.
+                    reportFailure();
+                    return probe();
+                }
+                return new Probe(Role.DOWN, 0, 0, 0, start, e);
+            }
+        }
+
+        private Probe query(Connection session, long start) throws SQLException {
+            // The reference position is read first, so that the time between two probes does not count as lag.
+            Servers before;
+            boolean complete;
+            synchronized (Router.this) {
+                before = servers;
+                complete = before.primary().isPresent() || probes.size() == monitors.size();
+            }
+            try (Statement statement = session.createStatement();
+                    ResultSet row = statement.executeQuery(PROBE)) {
+                row.next();
+                long lsn = row.getLong(3);
+                return new Probe(
+                        row.getBoolean(1) ? Role.STANDBY : Role.PRIMARY,
+                        Long.parseLong(row.getString(2), 16),
+                        lsn,
+                        complete ? Math.max(0, before.newestLsn() - lsn) : Long.MAX_VALUE,
+                        start,
+                        null);
+            }
+        }
+
+        private void disconnect() {
+            if (connection != null) {
+                Session.close(connection);
+                connection = null;
+            }
+        }
+    }
+}
