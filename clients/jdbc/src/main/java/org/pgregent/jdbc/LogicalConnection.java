@@ -31,9 +31,20 @@ final class LogicalConnection {
 
     /** What a call does to the transaction, which decides how the loss of the server is reported. */
     enum Effect {
+        /** Creates a statement. This is allowed in a lost transaction, because the statement may be a ROLLBACK. */
+        PREPARATION,
         NONE,
         STATEMENT,
         COMMIT
+    }
+
+    /** The session was lost during a call that was no part of a transaction, so the call may be repeated. */
+    private static final class LostWhileIdle extends SQLException {
+        private static final long serialVersionUID = 1L;
+
+        LostWhileIdle(String address, SQLException cause) {
+            super("the connection to " + address + " was lost", "08006", cause);
+        }
     }
 
     interface Work {
@@ -73,7 +84,7 @@ final class LogicalConnection {
         LogicalConnection connection = new LogicalConnection(router, maxWait);
         connection.networkTimeout = router.connector.networkTimeoutMillis();
         connection.readOnly = router.connector.readOnly();
-        connection.acquire(loginTimeout);
+        connection.acquire(Effect.NONE, loginTimeout);
         router.add(connection);
         return connection.proxy;
     }
@@ -115,7 +126,7 @@ final class LogicalConnection {
             case "getAutoCommit" -> autoCommit;
             case "isReadOnly" -> readOnly;
             case "getNetworkTimeout" -> networkTimeout;
-            case "getWarnings", "clearWarnings" -> ifConnected(call, Effect.NONE);
+            case "getWarnings", "clearWarnings" -> ifConnected(call);
             case "commit" -> commit(call);
             case "rollback" -> call.arguments().length == 0 ? rollback(call) : call(call);
             case "setAutoCommit" -> {
@@ -126,17 +137,17 @@ final class LogicalConnection {
                 yield null;
             }
             case "setReadOnly" -> {
-                ifConnected(call, Effect.NONE);
+                ifConnected(call);
                 readOnly = (Boolean) call.first();
                 yield null;
             }
             case "setNetworkTimeout" -> {
-                ifConnected(call, Effect.NONE);
+                ifConnected(call);
                 networkTimeout = (Integer) call.arguments()[1];
                 yield null;
             }
             case "setTransactionIsolation", "setHoldability", "setTypeMap" -> {
-                ifConnected(call, Effect.NONE);
+                ifConnected(call);
                 settings.put(call.name(), call);
                 yield null;
             }
@@ -161,9 +172,17 @@ final class LogicalConnection {
         return run(Effect.NONE, Sql.NONE, current -> call.on(current.connection));
     }
 
-    private @Nullable Object ifConnected(Call call, Effect effect) throws SQLException {
-        Session current = liveSession();
-        return current == null ? null : runOn(current, effect, Sql.NONE, same -> call.on(same.connection));
+    private @Nullable Object ifConnected(Call call) throws SQLException {
+        return ifConnected(liveSession(), call, Effect.NONE);
+    }
+
+    private @Nullable Object ifConnected(@Nullable Session current, Call call, Effect effect) throws SQLException {
+        try {
+            return current == null ? null : runOn(current, effect, Sql.NONE, same -> call.on(same.connection));
+        } catch (LostWhileIdle e) {
+            LOG.log(Level.DEBUG, "{0} needs no session: {1}", call.name(), e.getMessage());
+            return null;
+        }
     }
 
     private @Nullable Object commit(Call call) throws SQLException {
@@ -172,12 +191,12 @@ final class LogicalConnection {
             aborted = false;
             throw rolledBack(null);
         }
-        return current == null ? null : runOn(current, Effect.COMMIT, Sql.NONE, same -> call.on(same.connection));
+        return ifConnected(current, call, Effect.COMMIT);
     }
 
     private @Nullable Object rollback(Call call) throws SQLException {
         try {
-            ifConnected(call, Effect.NONE);
+            ifConnected(call);
         } catch (SQLTransactionRollbackException e) {
             LOG.log(Level.DEBUG, "The connection was lost during a rollback, which has the same effect", e);
         }
@@ -193,7 +212,12 @@ final class LogicalConnection {
             requireOpen();
             liveSession();
             aborted &= !sql.isRollback();
-            return runOn(acquire(maxWait), effect, sql, work);
+            try {
+                return runOn(acquire(effect, maxWait), effect, sql, work);
+            } catch (LostWhileIdle e) {
+                LOG.log(Level.DEBUG, "Repeating a call on a new session: {0}", e.getMessage());
+                return runOn(acquire(effect, maxWait), effect, sql, work);
+            }
         } finally {
             lock.unlock();
         }
@@ -215,8 +239,11 @@ final class LogicalConnection {
                 throw e;
             }
             discard(current, e);
-            aborted = effect != Effect.COMMIT && (wasOpen || effect == Effect.STATEMENT && !autoCommit);
-            boolean mayHaveCommitted = effect == Effect.COMMIT && wasOpen
+            if (effect != Effect.STATEMENT && !wasOpen && !current.inTransaction()) {
+                throw new LostWhileIdle(current.address, e);
+            }
+            aborted = effect != Effect.COMMIT && (wasOpen || !autoCommit);
+            boolean mayHaveCommitted = effect == Effect.COMMIT
                     || effect == Effect.STATEMENT && (sql.mayCommit() || autoCommit && !wasOpen);
             throw mayHaveCommitted && !router.standbys
                     ? new SQLNonTransientConnectionException(
@@ -268,13 +295,13 @@ final class LogicalConnection {
     }
 
     /** Returns the session of the open transaction, or else a session on which a new transaction may begin. */
-    private Session acquire(Duration timeout) throws SQLException {
+    private Session acquire(Effect effect, Duration timeout) throws SQLException {
         long deadline = System.nanoTime() + timeout.toNanos();
         SQLException failure = null;
         while (true) {
             requireOpen();
             Session current = liveSession();
-            if (aborted) {
+            if (aborted && effect != Effect.PREPARATION) {
                 throw rolledBack(null);
             } else if (current != null && (current.inTransaction() || isReady(current))) {
                 return current;
@@ -304,11 +331,13 @@ final class LogicalConnection {
         try {
             if (!mustRelease(current)) {
                 int failures = router.failures();
-                if (current.checkedAt != failures && !current.connection.isValid(router.connector.timeoutSeconds())) {
+                boolean suspect = current.kept || current.checkedAt != failures;
+                if (suspect && !current.connection.isValid(router.connector.timeoutSeconds())) {
                     current.abort();
                     return false;
                 }
                 current.checkedAt = failures;
+                current.kept = false;
                 current.lock(router.announcesDrains() && !state.listens());
             }
         } catch (SQLException e) {
@@ -340,7 +369,7 @@ final class LogicalConnection {
                 Session.close(current.connection);
             } else if (!current.isClosed()) {
                 current.lock(false);
-                current.checkedAt = router.failures() - 1;
+                current.kept = true;
             }
         } catch (SQLException e) {
             discard(current, e);
@@ -405,7 +434,7 @@ final class LogicalConnection {
             return;
         }
         if (router.isLost(current.address)) {
-            current.abort();
+            executor.execute(current::abort);
         } else if (!lock.isLocked() && needsMaintenance(current)) {
             executor.execute(() -> {
                 if (lock.tryLock()) {
@@ -420,9 +449,8 @@ final class LogicalConnection {
     }
 
     private boolean needsMaintenance(Session current) {
-        return current.locked
-                ? mustRelease(current) || !router.announcesDrains()
-                : router.mustLeave(current.address) && busyStatements.isEmpty();
+        boolean leaves = router.standbys ? busyStatements.isEmpty() : !current.kept;
+        return leaves && mustRelease(current) || current.locked && !router.announcesDrains();
     }
 
     private void maintainIdle(Session current) {

@@ -54,7 +54,7 @@ final class LogicalStatement {
 
     static @Nullable Object create(LogicalConnection connection, Call creation) throws SQLException {
         return connection.run(
-                Effect.NONE, Sql.NONE, session -> new LogicalStatement(connection, creation, session).proxy);
+                Effect.PREPARATION, Sql.NONE, session -> new LogicalStatement(connection, creation, session).proxy);
     }
 
     private static Sql text(Call call, Sql fallback) {

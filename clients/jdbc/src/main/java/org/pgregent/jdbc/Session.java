@@ -22,6 +22,9 @@ final class Session {
     /** Whether the session holds the drain lock. */
     volatile boolean locked;
 
+    /** Whether the session was left open in a drain, so the server has probably terminated it. */
+    volatile boolean kept;
+
     /** The value of {@link Router#failures} when the session was last known to work. */
     int checkedAt;
 
@@ -57,7 +60,7 @@ final class Session {
         }
     }
 
-    /** Closes the socket without blocking, which fails any call in progress. Any thread may call this. */
+    /** Closes the socket, which fails any call in progress. Any thread may call this. */
     void abort() {
         connection.getQueryExecutor().abort();
     }

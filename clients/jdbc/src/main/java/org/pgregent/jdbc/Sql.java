@@ -36,7 +36,10 @@ record Sql(
             + "|(?:create|replace|into|local|global)\\s+temp(?:orary)?\\b|pg_temp\\b|advisory_(?:un)?lock");
     private static final Pattern SET_CUSTOM =
             Pattern.compile("\\bset\\s+(?:session\\s+)?([\\w\"$]++\\.[\\w.\"$]++)\\s*(?:=|to\\b)");
-    private static final Pattern SET_CONFIG = Pattern.compile("set_config\\s*\\((?![^()]*,\\s*true\\s*\\))\\s*(?:'([\\w.$]+)')?");
+
+    /** Matches a call of set_config, unless its last argument restricts it to the transaction. */
+    private static final Pattern SET_CONFIG = Pattern.compile(
+            "set_config\\s*\\((?!(?:[^(),]++|\\([^()]*+\\)|,(?!\\s*true\\s*\\)))*+,)\\s*(?:'([\\w.$]+)'(?:::text)?\\s*,)?");
 
     static Sql of(String sql) {
         String text = sql.toLowerCase(Locale.ROOT);

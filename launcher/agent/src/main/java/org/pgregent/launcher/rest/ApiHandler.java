@@ -124,6 +124,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             exchange.answerOn(exchange.path().equals("/failsafe") ? failsafe : changes, () -> change(exchange));
         } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
             exchange.answerOn(readers, () -> read(exchange));
+        } else if (request.getMethod().equals("GET") && exchange.path().equals(RegentApi.TOPOLOGY)) {
+            api.regentApi().topology().open(response, callback);
         } else if (isForEvents(exchange)) {
             api.regentApi().events().open(response, callback);
         } else {

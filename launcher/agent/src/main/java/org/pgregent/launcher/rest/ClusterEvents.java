@@ -1,18 +1,35 @@
 package org.pgregent.launcher.rest;
 
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.launcher.rest.status.NodeStatus;
 
-/** Builds the events of {@code GET /regent/events}. Fields that change often are omitted, to limit traffic. */
+/** Builds the server-sent events. Fields that change often are omitted, to limit traffic. */
 final class ClusterEvents {
+
+    private static final Set<String> TOPOLOGY_FIELDS =
+            Set.of("name", "role", "state", "api_url", "host", "port", "tags");
 
     private ClusterEvents() {}
 
+    /** Builds the event of {@code GET /regent/topology}. Its members are a subset of {@code GET /cluster}'s fields. */
+    static Map<String, String> topology(ClusterView cluster, boolean draining) {
+        List<Map<String, Object>> members = cluster.reachable() ? ClusterJson.members(cluster) : List.of();
+        members.forEach(member -> member.keySet().retainAll(TOPOLOGY_FIELDS));
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("members", members);
+        json.put("draining", draining);
+        return Map.of("topology", Json.spaced(json));
+    }
+
+    /** Builds the events of {@code GET /regent/events}. */
     static Map<String, String> of(Cycle cycle, NodeStatus status) {
         Map<String, Object> node = new LinkedHashMap<>();
         node.put("name", status.name().value());

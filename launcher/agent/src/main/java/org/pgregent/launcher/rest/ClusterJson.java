@@ -25,18 +25,20 @@ public final class ClusterJson {
 
     public static Map<String, Object> of(ClusterView cluster, String scope) {
         Map<String, Object> json = new LinkedHashMap<>();
-        json.put(
-                "members",
-                cluster.members().stream()
-                        .sorted(Comparator.comparing(MemberView::name))
-                        .map(member -> member(member, cluster))
-                        .toList());
+        json.put("members", members(cluster));
         if (isPaused(cluster)) {
             json.put("pause", true);
         }
         scheduledSwitchover(cluster).ifPresent(plan -> json.put("scheduled_switchover", plan));
         json.put("scope", scope);
         return json;
+    }
+
+    static List<Map<String, Object>> members(ClusterView cluster) {
+        return cluster.members().stream()
+                .sorted(Comparator.comparing(MemberView::name))
+                .map(member -> member(member, cluster))
+                .toList();
     }
 
     private static boolean isPaused(ClusterView cluster) {

@@ -26,20 +26,20 @@ import org.slf4j.LoggerFactory;
  */
 final class EventHub implements AutoCloseable {
 
-    static final int LISTENERS_MAX = 32;
-
     /** A client with more unsent events than this is assumed to have stopped reading and is disconnected. */
     static final int PENDING_MAX = 64;
 
     private static final Logger LOG = LoggerFactory.getLogger(EventHub.class);
     private static final long HEARTBEAT_SECONDS = 10;
 
+    private final int listenersMax;
     private final ScheduledExecutorService thread;
     private final Set<EventClient> listeners = new HashSet<>();
     private volatile int listenerCount;
     private Map<String, String> published = Map.of();
 
-    EventHub() {
+    EventHub(int listenersMax) {
+        this.listenersMax = listenersMax;
         ScheduledThreadPoolExecutor executor = new ScheduledThreadPoolExecutor(1, work -> {
             Thread created = new Thread(work, "rest-events");
             created.setDaemon(true);
@@ -75,8 +75,9 @@ final class EventHub implements AutoCloseable {
 
     void open(Response response, Callback callback) {
         submit(() -> {
-            if (listeners.size() >= LISTENERS_MAX) {
+            if (listeners.size() >= listenersMax) {
                 response.setStatus(503);
+                response.getHeaders().put(HttpHeader.CONNECTION, "close");
                 response.write(
                         true, ByteBuffer.wrap("too many listeners\n".getBytes(StandardCharsets.UTF_8)), callback);
                 return;

@@ -29,6 +29,11 @@ import org.pgregent.launcher.rest.status.NodeStatus;
 final class RegentApi {
 
     static final String EVENTS = "/regent/events";
+    static final String TOPOLOGY = "/regent/topology";
+    static final int EVENT_LISTENERS_MAX = 32;
+
+    /** Any host may subscribe, so this is well below the server's connection limit, which health checks share. */
+    static final int TOPOLOGY_LISTENERS_MAX = 300;
 
     private static final Duration SOURCE_TIMEOUT = Duration.ofSeconds(3);
 
@@ -39,7 +44,8 @@ final class RegentApi {
     private final Meters meters;
     private final LeaderChangeTimings leaderChanges;
     private final DecisionCounts decisions = new DecisionCounts();
-    private final EventHub events = new EventHub();
+    private final EventHub events = new EventHub(EVENT_LISTENERS_MAX);
+    private final EventHub topology = new EventHub(TOPOLOGY_LISTENERS_MAX);
 
     RegentApi(
             NodeName name,
@@ -57,11 +63,16 @@ final class RegentApi {
         this.leaderChanges = new LeaderChangeTimings(name);
         board.onCycle(leaderChanges::onCycle);
         board.onCycle(decisions::onCycle);
+        board.onCycle(cycle -> topology.publish(ClusterEvents.topology(cycle.cluster(), false)));
         board.onCycle(cycle -> events.publish(ClusterEvents.of(cycle, status.apply(cycle))));
     }
 
     EventHub events() {
         return events;
+    }
+
+    EventHub topology() {
+        return topology;
     }
 
     /** {@code /regent} reveals more than health checks do, so only local, member or authorized callers may read it. */

@@ -157,6 +157,7 @@ public final class RestServer implements AutoCloseable {
         scheduler.shutdownNow();
         handler.close();
         api.regentApi().events().close();
+        api.regentApi().topology().close();
         listener.close();
         try {
             server.stop();

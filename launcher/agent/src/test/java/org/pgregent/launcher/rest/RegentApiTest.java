@@ -99,9 +99,12 @@ class RegentApiTest {
     }
 
     private Socket listen() throws IOException {
+        return listen(RegentApi.EVENTS);
+    }
+
+    private Socket listen(String path) throws IOException {
         Socket socket = new Socket(InetAddress.getLoopbackAddress(), server.port());
-        socket.getOutputStream()
-                .write("GET /regent/events HTTP/1.1\r\nHost: x\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+        socket.getOutputStream().write(("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n").getBytes(StandardCharsets.UTF_8));
         return socket;
     }
 
@@ -142,13 +145,44 @@ class RegentApiTest {
     }
 
     @Test
+    void theTopologyStreamReportsAddressesAndTheLeader() throws Exception {
+        try (Socket socket = listen(RegentApi.TOPOLOGY);
+                BufferedReader events =
+                        new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8))) {
+            assertThat(readUntil(events, "data: "))
+                    .contains("\"name\": \"n0\", \"role\": \"leader\"", "\"port\"", "\"draining\": false")
+                    .doesNotContain("lsn", "postgres://");
+            operations.set("leader", "n1");
+            publishCycle(200);
+            assertThat(readUntil(events, "data: ")).contains("\"name\": \"n1\", \"role\": \"leader\"");
+        }
+    }
+
+    @Test
+    void topologyStreamsLeaveConnectionsForOtherRequests() throws Exception {
+        List<Socket> sockets = new ArrayList<>();
+        try {
+            for (int i = 1; i <= RegentApi.TOPOLOGY_LISTENERS_MAX; i++) {
+                sockets.add(listen(RegentApi.TOPOLOGY));
+                assertThat(sockets.get(i - 1).getInputStream().read()).isPositive();
+            }
+            assertThat(get(RegentApi.TOPOLOGY)).isEqualTo("too many listeners\n");
+            assertThat(get("/patroni")).contains("\"role\"");
+        } finally {
+            for (Socket socket : sockets) {
+                socket.close();
+            }
+        }
+    }
+
+    @Test
     void theNumberOfEventStreamsIsLimited() throws Exception {
         List<Socket> sockets = new ArrayList<>();
         try {
-            for (int i = 0; i < EventHub.LISTENERS_MAX; i++) {
+            for (int i = 0; i < RegentApi.EVENT_LISTENERS_MAX; i++) {
                 sockets.add(listen());
             }
-            await(() -> api.regentApi().events().listeners() == EventHub.LISTENERS_MAX);
+            await(() -> api.regentApi().events().listeners() == RegentApi.EVENT_LISTENERS_MAX);
             assertThat(get("/regent/events")).isEqualTo("too many listeners\n");
             assertThat(get("/metrics")).contains("pgregent_event_listeners{scope=\"bench\",name=\"n0\"} 32\n");
         } finally {

@@ -1,0 +1,141 @@
+package org.pgregent.jdbc;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Tests {@link Cluster} against a fake agent. Like Patroni, it answers unknown paths with its status. */
+@Timeout(120)
+class ClusterTest {
+
+    private static final Duration WAIT = Duration.ofSeconds(100);
+
+    private HttpServer agent;
+    private URI uri;
+
+    @BeforeEach
+    void startAgent() throws IOException {
+        agent = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
+        uri = URI.create("http://127.0.0.1:" + agent.getAddress().getPort() + "/");
+        agent.createContext("/", exchange -> reply(exchange, 200, "{\"state\": \"running\", \"role\": \"master\"}"));
+        agent.createContext("/cluster", exchange -> reply(exchange, 200, members(false)));
+        agent.start();
+    }
+
+    @AfterEach
+    void stopAgent() {
+        agent.stop(0);
+    }
+
+    private String members(boolean draining) {
+        return """
+                {"members": [{"name": "n\\u00e4\\"1", "role": "leader", "state": "running", "api_url": "%spatroni", \
+                "host": "::1", "port": 1, "tags": {"a": [1.5, null, {}]}}, {"name": "starting"}], "draining": %s}\
+                """.formatted(uri, draining);
+    }
+
+    private static void reply(HttpExchange exchange, int status, String body) throws IOException {
+        try (exchange) {
+            exchange.sendResponseHeaders(status, 0);
+            exchange.getResponseBody().write(body.getBytes(UTF_8));
+        }
+    }
+
+    @Test
+    void pollsAnAgentWithoutAnEventStream() throws Exception {
+        try (Cluster cluster = Cluster.connect(List.of(uri))) {
+            Member primary = cluster.awaitPrimary(WAIT);
+            assertThat(primary).isEqualTo(new Member("nä\"1", "::1", 1, uri, true, "running"));
+            assertThat(primary.address()).isEqualTo("[::1]:1");
+            assertThat(cluster.members()).containsExactly(primary);
+            assertThat(cluster.topology().pushed()).isFalse();
+        }
+    }
+
+    @Test
+    void aDrainIsAnnouncedAndEndsWithTheStream() throws Exception {
+        BlockingQueue<OutputStream> streams = new LinkedBlockingQueue<>();
+        agent.createContext("/regent/topology", exchange -> {
+            exchange.sendResponseHeaders(200, 0);
+            streams.add(exchange.getResponseBody());
+        });
+        try (Cluster cluster = Cluster.connect(List.of(uri))) {
+            BlockingQueue<ClusterEvent> events = new LinkedBlockingQueue<>();
+            cluster.subscribe(event -> {
+                throw new IllegalStateException("this must not affect other listeners");
+            });
+            cluster.subscribe(events::add);
+            try (OutputStream stream = streams.take()) {
+                stream.write(("event: topology\ndata: " + members(true) + "\n\n").getBytes(UTF_8));
+                stream.flush();
+                assertThat(events.take()).isInstanceOf(ClusterEvent.SwitchoverBegins.class);
+                assertThat(events.take()).isInstanceOf(ClusterEvent.LeaderChanged.class);
+                assertThat(cluster.topology().draining(System.nanoTime())).isTrue();
+            }
+            streams.take();
+            assertThat(cluster.topology().drainStart()).isEmpty();
+        }
+    }
+
+    @Test
+    void aRefusedSwitchoverReportsTheReason() {
+        agent.createContext(
+                "/switchover",
+                exchange -> reply(
+                        exchange,
+                        412,
+                        exchange.getRequestHeaders().getFirst("Authorization") + " "
+                                + Json.object(new String(exchange.getRequestBody().readAllBytes(), UTF_8))
+                                        .get("leader")));
+        try (Cluster cluster =
+                Cluster.builder(List.of(uri)).credentials("a", "b").connect()) {
+            assertThatThrownBy(() -> cluster.switchover("n2"))
+                    .isInstanceOf(ClusterException.class)
+                    .hasMessageEndingWith("412: Basic YTpi nä\"1");
+        }
+    }
+
+    @Test
+    void waitsEndWithAnExplanation() {
+        agent.stop(0);
+        try (Cluster cluster = Cluster.connect(List.of(uri));
+                RegentDataSource source =
+                        RegentDataSource.primary(cluster).maxWait(Duration.ZERO).build()) {
+            assertThatThrownBy(() -> cluster.awaitPrimary(Duration.ZERO)).hasMessageContaining("no member answers");
+            assertThatThrownBy(source::getConnection)
+                    .isInstanceOfSatisfying(
+                            SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo("08001"))
+                    .hasMessageContaining("no agent reports");
+        }
+    }
+
+    @Test
+    void credentialsInAUriAreRejectedWithoutBeingShown() {
+        assertThatThrownBy(() -> Cluster.connect("http://admin:secret@db1:8008"))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageNotContaining("secret");
+    }
+
+    @Test
+    void malformedResponsesAreRejected() {
+        for (String json : List.of("", "<html>", "{\"members\": [", "{\"members\": [}", "{\"a\": \"\\x\"}", "[".repeat(9999))) {
+            assertThatThrownBy(() -> Report.parse(json, false)).isInstanceOf(IOException.class);
+        }
+    }
+}
