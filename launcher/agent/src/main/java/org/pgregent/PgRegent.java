@@ -13,6 +13,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.jdbc.Cluster;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.run.EmbeddedConfig;
 import org.pgregent.launcher.run.EmbeddedNode;
@@ -26,7 +27,7 @@ import org.slf4j.LoggerFactory;
  *
  * <pre>{@code
  * try (PgRegent agent = PgRegent.builder("main", "n1").yaml(file).onFailure(health::down).start()) {
- *     ...
+ *     Member primary = agent.cluster().awaitPrimary(Duration.ofSeconds(60));
  * }
  * }</pre>
  *
@@ -62,6 +63,8 @@ public final class PgRegent implements AutoCloseable {
     private volatile boolean started;
     private volatile Role role = Role.NONE;
     private volatile Optional<String> leader = Optional.empty();
+    private Optional<Cluster> cluster = Optional.empty();
+    private boolean closed;
 
     /**
      * Configures and starts an agent. The methods set keys of the YAML configuration, and a later call overrides an
@@ -327,6 +330,28 @@ public final class PgRegent implements AutoCloseable {
     }
 
     /**
+     * Returns the cluster of this agent, with its members' addresses, its events and switchovers. Does not block. Every
+     * call returns the same instance, which {@link #close} closes together with the data sources built on it. It uses
+     * the REST credentials and TLS settings that the agent has at the first call.
+     *
+     * @throws IllegalStateException if the agent has been closed
+     */
+    public synchronized Cluster cluster() {
+        if (closed) {
+            throw new IllegalStateException("this agent has been closed: start a new one, or use Cluster.connect");
+        }
+        if (cluster.isEmpty()) {
+            cluster = Optional.of(node.connect());
+        }
+        return cluster.get();
+    }
+
+    private synchronized void closeCluster() {
+        closed = true;
+        cluster.ifPresent(Cluster::close);
+    }
+
+    /**
      * Reloads the configuration in the calling thread. An invalid configuration is rejected as a whole; the errors are
      * logged, not thrown. Changed keys that require a restart of the agent are logged and keep their old values.
      */
@@ -371,6 +396,8 @@ public final class PgRegent implements AutoCloseable {
             Thread.currentThread().interrupt();
         } catch (PgRegentException | IllegalStateException e) {
             LOG.debug("The agent had already terminated with a failure, which was logged then", e);
+        } finally {
+            closeCluster();
         }
     }
 }

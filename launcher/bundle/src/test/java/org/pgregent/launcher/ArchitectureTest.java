@@ -166,7 +166,7 @@ class ArchitectureTest {
     }
 
     @Test
-    void thePublicApiExposesOnlyItsOwnAndJdkTypes() {
+    void thePublicApiExposesOnlyItsOwnTypesAndThoseOfTheJdbcClientAndTheJdk() {
         assertThat(ALL.stream().filter(type -> type.getPackageName().equals(API) && isVisible(type)))
                 .isNotEmpty()
                 .allSatisfy(type -> assertThat(exposedBy(type))
@@ -174,7 +174,7 @@ class ArchitectureTest {
                         .flatMap(JavaType::getAllInvolvedRawTypes)
                         .map(JavaClass::getBaseComponentType)
                         .filteredOn(used -> !used.isPrimitive())
-                        .allMatch(resideInAnyPackage(API, "java..")));
+                        .allMatch(resideInAnyPackage(API, "org.pgregent.jdbc", "java..")));
     }
 
     /** Returns the supertypes and the types in the signatures of the public and protected members. */

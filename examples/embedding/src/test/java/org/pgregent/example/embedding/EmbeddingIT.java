@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -154,6 +155,10 @@ class EmbeddingIT {
                         .isNegative();
                 TimeUnit.MILLISECONDS.sleep(20);
             }
+            assertThat(agent.cluster()
+                            .awaitPrimary(Duration.ofSeconds(TIMEOUT_SECONDS))
+                            .address())
+                    .isEqualTo("127.0.0.1:" + ports.get(1));
             assertThat(directory.resolve("data/postgresql.conf")).content().contains("work_mem = '7MB'");
             assertThat(directory.resolve("data/pg_hba.conf")).content().contains("127.0.0.0/8");
             assertThatThrownBy(() -> PgRegent.from(configuration).start())

@@ -1,8 +1,15 @@
 package org.pgregent.launcher.run;
 
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.URI;
+import java.util.List;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.jdbc.Cluster;
 import org.pgregent.launcher.config.LauncherConfig;
+import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.plugin.ProviderCatalog;
@@ -15,6 +22,7 @@ import org.pgregent.launcher.security.AsUser;
 public final class EmbeddedNode {
 
     private final Node node;
+    private volatile RestConfig rest;
 
     /** Creates the node. {@code watcher} runs after each HA cycle; it must return quickly and must not throw. */
     public EmbeddedNode(EmbeddedConfig source, Consumer<StatusBoard.Cycle> watcher) throws ConfigException {
@@ -24,7 +32,9 @@ public final class EmbeddedNode {
         }
         Document document = source.read();
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
-        this.node = new Node(LauncherConfig.parse(document, catalog), catalog, source::read, next -> {});
+        LauncherConfig config = LauncherConfig.parse(document, catalog);
+        this.rest = config.rest();
+        this.node = new Node(config, catalog, source::read, next -> rest = next.rest());
         node.onCycle(watcher);
     }
 
@@ -37,6 +47,21 @@ public final class EmbeddedNode {
     /** Returns the reason for a nonzero exit code. */
     public String exitMessage() {
         return node.exitMessage().orElse("an internal error occurred, see the log; start a new agent");
+    }
+
+    /** Connects to this node's REST API, with the credentials and TLS settings of its requests to other members. */
+    public Cluster connect() {
+        RestConfig current = rest;
+        Cluster.Builder builder = Cluster.builder(List.of(URI.create(current.apiUrl())));
+        current.outgoingCredentials()
+                .map(pair -> pair.split(":", 2))
+                .ifPresent(pair -> builder.credentials(pair[0], pair[1]));
+        try {
+            return builder.sslContext(ReloadingTls.of(current.outgoing()).context())
+                    .connect();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e.getMessage(), e);
+        }
     }
 
     public void stop() {
