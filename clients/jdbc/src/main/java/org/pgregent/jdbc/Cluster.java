@@ -245,7 +245,8 @@ public final class Cluster implements AutoCloseable {
             }
             agents.removeAll(watchers.keySet());
             for (URI agent : agents) {
-                Thread thread = daemon(agent.toString(), new AgentWatcher(http, agent, report -> update(agent, report)));
+                Thread thread =
+                        daemon(agent.toString(), new AgentWatcher(http, agent, report -> update(agent, report)));
                 watchers.put(agent, thread);
                 thread.start();
             }

@@ -193,6 +193,10 @@ final class Router {
             return;
         }
         Topology topology = cluster.topology();
+        if (!topology.leaders().equals(servers.topology().leaders())) {
+            // The former leader has probably closed its sessions, and its next probe may be a second away.
+            reportFailure();
+        }
         Set<String> addresses = new HashSet<>(hosts);
         topology.view().members().forEach(member -> addresses.add(member.address()));
         addresses.addAll(topology.leaders());

@@ -29,7 +29,8 @@ record Sql(
     private static final String START = "(?:^|;|\\*/|--[^\\n\\r]*+)\\s*+";
 
     private static final Pattern COMMIT = Pattern.compile(START + "(?:commit|end|prepare\\s+transaction)\\b");
-    private static final Pattern ROLLBACK = Pattern.compile("\\s*(?:rollback|abort)(?:\\s+(?:work|transaction))?[\\s;]*");
+    private static final Pattern ROLLBACK =
+            Pattern.compile("\\s*(?:rollback|abort)(?:\\s+(?:work|transaction))?[\\s;]*");
     private static final Pattern SESSION_COMMAND = Pattern.compile(START
             + "(?:set\\b(?!\\s+(?:local|transaction|constraints)\\b)"
             + "|(?:reset|discard|listen|unlisten|declare|close|prepare|deallocate|drop|do)\\b)"
@@ -47,7 +48,10 @@ record Sql(
         boolean unknown = false;
         Set<String> custom = new HashSet<>();
         if (changes) {
-            SET_CUSTOM.matcher(text).results().forEach(set -> custom.add(set.group(1).replace("\"", "")));
+            SET_CUSTOM
+                    .matcher(text)
+                    .results()
+                    .forEach(set -> custom.add(set.group(1).replace("\"", "")));
         }
         for (Matcher call = SET_CONFIG.matcher(text); call.find(); ) {
             String name = call.group(1);

@@ -101,7 +101,8 @@ class ClusterTest {
                         exchange,
                         412,
                         exchange.getRequestHeaders().getFirst("Authorization") + " "
-                                + Json.object(new String(exchange.getRequestBody().readAllBytes(), UTF_8))
+                                + Json.object(new String(
+                                                exchange.getRequestBody().readAllBytes(), UTF_8))
                                         .get("leader")));
         try (Cluster cluster =
                 Cluster.builder(List.of(uri)).credentials("a", "b").connect()) {
@@ -134,7 +135,8 @@ class ClusterTest {
 
     @Test
     void malformedResponsesAreRejected() {
-        for (String json : List.of("", "<html>", "{\"members\": [", "{\"members\": [}", "{\"a\": \"\\x\"}", "[".repeat(9999))) {
+        for (String json :
+                List.of("", "<html>", "{\"members\": [", "{\"members\": [}", "{\"a\": \"\\x\"}", "[".repeat(9999))) {
             assertThatThrownBy(() -> Report.parse(json, false)).isInstanceOf(IOException.class);
         }
     }

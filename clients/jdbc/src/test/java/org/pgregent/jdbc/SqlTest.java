@@ -10,7 +10,14 @@ class SqlTest {
 
     @ParameterizedTest
     @ValueSource(
-            strings = {"COMMIT", " end;", "insert into t values (1);commit", "/* x */ Commit", "-- x\nCOMMIT", "PREPARE TRANSACTION 'x'"})
+            strings = {
+                "COMMIT",
+                " end;",
+                "insert into t values (1);commit",
+                "/* x */ Commit",
+                "-- x\nCOMMIT",
+                "PREPARE TRANSACTION 'x'"
+            })
     void recognizesCommits(String sql) {
         assertThat(Sql.of(sql).mayCommit()).isTrue();
     }
@@ -48,7 +55,8 @@ class SqlTest {
         Sql sql = Sql.of("SET SESSION \"app.a\" TO 1; select set_config('app.b', ?, false)");
         assertThat(sql.customSettings()).containsExactlyInAnyOrder("app.a", "app.b");
         assertThat(sql.setsUnknownSetting()).isFalse();
-        assertThat(Sql.of("select set_config(?, ?, false)").setsUnknownSetting()).isTrue();
+        assertThat(Sql.of("select set_config(?, ?, false)").setsUnknownSetting())
+                .isTrue();
         assertThat(Sql.of("select set_config('app.' || ?, ?, false)").setsUnknownSetting())
                 .isTrue();
     }

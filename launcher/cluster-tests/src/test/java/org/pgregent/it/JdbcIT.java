@@ -307,7 +307,7 @@ class JdbcIT {
                 PreparedStatement stream = connection.prepareStatement("INSERT INTO public.moved (data) VALUES (?)")) {
             query(connection, "CREATE TABLE moved (time timestamp, data bytea); GRANT ALL ON moved TO reader");
             query(connection, "SET work_mem = '7MB'; SET app.tenant = 'blue'; SET ROLE reader");
-            query(connection, "DO 'BEGIN PERFORM set_config(''lock_timeout'', ''9s'', false); END'");
+            query(connection, "DO 'BEGIN SET lock_timeout = 9000; END'");
             connection.setSchema("pg_catalog");
             connection.setClientInfo("ApplicationName", "billing");
             connection.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
