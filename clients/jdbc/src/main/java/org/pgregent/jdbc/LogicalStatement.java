@@ -119,7 +119,8 @@ final class LogicalStatement {
     }
 
     /** Copies an argument, because the application may modify and reuse it for the next row of a batch. */
-    static Object copy(Object value) {
+    @SuppressWarnings("JavaUtilDate")
+    private static Object copy(Object value) {
         String from = value.getClass().getPackageName();
         if (IMMUTABLE.contains(value.getClass())
                 || value instanceof Enum<?>
