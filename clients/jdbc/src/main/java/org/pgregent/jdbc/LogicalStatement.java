@@ -8,7 +8,6 @@ import java.util.ArrayList;
 import java.util.Calendar;
 import java.util.Date;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -120,7 +119,8 @@ final class LogicalStatement {
     }
 
     /** Copies an argument, because the application may modify and reuse it for the next row of a batch. */
-    static Object copy(Object value) {
+    @SuppressWarnings("JavaUtilDate")
+    private static Object copy(Object value) {
         String from = value.getClass().getPackageName();
         if (IMMUTABLE.contains(value.getClass())
                 || value instanceof Enum<?>
