@@ -8,6 +8,7 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.sql.SQLException;
@@ -31,7 +32,7 @@ class ClusterTest {
 
     @BeforeEach
     void startAgent() throws IOException {
-        agent = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
+        agent = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         uri = URI.create("http://127.0.0.1:" + agent.getAddress().getPort() + "/");
         agent.createContext("/", exchange -> reply(exchange, 200, "{\"state\": \"running\", \"role\": \"master\"}"));
         agent.createContext("/cluster", exchange -> reply(exchange, 200, members(false)));
