@@ -17,6 +17,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
+import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.ConfigCheck;
@@ -168,6 +169,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.senders = new WalSenders(sql);
         this.stalls = new StallWatcher(() -> observer.replicationOfPrimary(server.applied()));
         this.catchUpPending = new MarkerFile(config.directories().stateDir().resolve("fresh-copy"));
+    }
+
+    public PgClients clients(Runnable waker) {
+        return new PgClients(sql, connections, waker);
     }
 
     @Override

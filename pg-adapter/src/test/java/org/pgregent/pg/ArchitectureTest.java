@@ -29,6 +29,8 @@ class ArchitectureTest {
                 .definedBy("org.pgregent.pg")
                 .layer("copy")
                 .definedBy("org.pgregent.pg.copy")
+                .layer("clients")
+                .definedBy("org.pgregent.pg.clients")
                 .layer("observe")
                 .definedBy("org.pgregent.pg.observe")
                 .layer("config")
@@ -39,10 +41,12 @@ class ArchitectureTest {
                 .mayNotBeAccessedByAnyLayer()
                 .whereLayer("copy")
                 .mayOnlyBeAccessedByLayers("ports")
+                .whereLayer("clients")
+                .mayOnlyBeAccessedByLayers("ports")
                 .whereLayer("observe")
                 .mayOnlyBeAccessedByLayers("ports", "copy")
                 .whereLayer("config")
-                .mayOnlyBeAccessedByLayers("ports", "copy", "observe")
+                .mayOnlyBeAccessedByLayers("ports", "copy", "observe", "clients")
                 .check(new ClassFileImporter().importPath("target/classes"));
     }
 }

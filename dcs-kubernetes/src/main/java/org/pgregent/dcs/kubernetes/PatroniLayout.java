@@ -21,7 +21,7 @@ final class PatroniLayout implements Layout {
     private static final String MEMBERS = "/members/";
     private static final String OPTIME = "optime";
     private static final Pattern KEY = Pattern.compile(
-            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover)|(.*)/members/[^/]+");
+            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain)|(.*)/members/[^/]+");
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -90,7 +90,7 @@ final class PatroniLayout implements Layout {
     private Stream<KeyMapping> fixed(String prefix) {
         ObjectName lock = lock(prefix);
         ObjectName config = object(prefix, "-config");
-        List<String> failoverFields = List.of("leader", "member", "scheduled_at");
+        List<String> failoverFields = List.of("leader", "member", "scheduled_at", "regent_no_drain");
         return Stream.of(
                 new LeaderKeyMapping(prefix + "/leader", lock, settings, pod, defaultTtl),
                 new JsonFieldsMapping(
@@ -111,6 +111,7 @@ final class PatroniLayout implements Layout {
                 new KeyMapping(prefix + "/config", config, "config"),
                 new KeyMapping(prefix + "/initialize", config, "initialize"),
                 new KeyMapping(prefix + "/history", config, "history"),
+                new KeyMapping(prefix + "/regent_drain", config, "regent_drain"),
                 new JsonFieldsMapping(
                         prefix + "/sync",
                         object(prefix, "-sync"),

@@ -125,6 +125,10 @@ final class ActionExecutor {
             return writeAsLeader(layout.sync(), layout.renderObject(write.sync().fields()), write.seenVersion(), c);
         } else if (action instanceof Action.DeleteSync delete) {
             return deleteAsLeader(layout.sync(), delete.seenVersion(), c);
+        } else if (action instanceof Action.WriteDrain write) {
+            return writeAsLeader(layout.drain(), layout.renderDrain(write.key()), write.seenVersion(), c);
+        } else if (action instanceof Action.DeleteDrain delete) {
+            return deleteAsLeader(layout.drain(), delete.seenVersion(), c);
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
             return writeFailover(FailoverRequest.NONE, clear.seenVersion(), c);

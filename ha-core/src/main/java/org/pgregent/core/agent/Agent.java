@@ -18,6 +18,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
@@ -110,6 +111,7 @@ public final class Agent implements AutoCloseable {
         this.nodeReader = new NodeReader(
                 () -> this.local,
                 ports.postgres(),
+                ports.clients(),
                 ports.guard(),
                 lease,
                 tasks,
@@ -195,7 +197,7 @@ public final class Agent implements AutoCloseable {
                 failsafe.cycleTimeLimit(settings.ttl(), budget.isSlow()).orElseGet(this::cycleTimeLimit));
         ClusterView cluster = clusterAtPeerQuery.orElseGet(this::renewAndRead);
         readSettings(cluster);
-        NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()));
+        NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()), true);
         lastSeenWritable = node.mayBeWritable();
         runCallbacks(cluster, node);
         Now now = new Now(
@@ -213,6 +215,7 @@ public final class Agent implements AutoCloseable {
         stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
                 .ifPresent(LOG::warn);
         memory = decision.memory();
+        ports.clients().apply(PoolerPlan.of(cluster, memory.drain().held()));
         boolean done =
                 executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
         boolean queriesPeers =
@@ -243,7 +246,18 @@ public final class Agent implements AutoCloseable {
     }
 
     private NodeView readNode(Duration timeout) {
-        return nodeReader.read(timeout, settings, executor.claim(), shutdownRequested);
+        return readNode(timeout, false);
+    }
+
+    private NodeView readNode(Duration timeout, boolean forDecision) {
+        boolean exiting = shutdownRequested;
+        boolean stopping = tasks.view()
+                .filter(task -> task.isRunning() && !task.kind().keepsPostgresRunning())
+                .isPresent();
+        boolean mayDrain = exiting
+                || memory.handover().progress().isPresent()
+                || memory.restart().underWay().isPresent();
+        return nodeReader.read(timeout, settings, executor.claim(), exiting, forDecision && mayDrain && !stopping);
     }
 
     private ClusterView renewAndRead() {

@@ -1,18 +1,29 @@
 package org.pgregent.core.agent;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Postgres;
+import org.pgregent.core.port.PostgresException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 final class NodeReader {
 
+    private static final Logger LOG = LoggerFactory.getLogger(NodeReader.class);
+
+    private static final Duration SESSIONS_TIMEOUT = Duration.ofSeconds(1);
+
     private final Supplier<LocalNode> local;
     private final Postgres postgres;
+    private final Clients clients;
     private final Guard guard;
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
@@ -25,6 +36,7 @@ final class NodeReader {
     NodeReader(
             Supplier<LocalNode> local,
             Postgres postgres,
+            Clients clients,
             Guard guard,
             LeaseKeeper lease,
             TaskRunner tasks,
@@ -35,6 +47,7 @@ final class NodeReader {
             MembershipRecord membershipRecord) {
         this.local = local;
         this.postgres = postgres;
+        this.clients = clients;
         this.guard = guard;
         this.lease = lease;
         this.tasks = tasks;
@@ -45,7 +58,12 @@ final class NodeReader {
         this.membershipRecord = membershipRecord;
     }
 
-    NodeView read(Duration timeout, Settings settings, Optional<String> claim, boolean shutdownRequested) {
+    NodeView read(
+            Duration timeout,
+            Settings settings,
+            Optional<String> claim,
+            boolean shutdownRequested,
+            boolean withSessions) {
         // Read the task state first, so that the PostgreSQL state includes the effects of a task seen as finished.
         var task = tasks.view();
         PostgresView pg = postgres.observe(timeout);
@@ -64,7 +82,23 @@ final class NodeReader {
                 shutdownRequested,
                 requests.view(),
                 membershipRecord.read(),
-                failsafe.view(peers.view()));
+                failsafe.view(peers.view()),
+                new ClientsView(
+                        clients.drainTimeout(),
+                        clients.poolers(),
+                        withSessions && pg.isPrimary() ? sessions(timeout) : List.of()));
+    }
+
+    /** A primary that cannot be queried must still be able to stop, so a failure counts as no sessions. */
+    private List<ClientsView.Session> sessions(Duration timeout) {
+        try {
+            return clients.sessions(timeout.compareTo(SESSIONS_TIMEOUT) < 0 ? timeout : SESSIONS_TIMEOUT);
+        } catch (PostgresException e) {
+            LOG.warn("Cannot find out whether clients have drained: {}", e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return List.of();
     }
 
     private NodeView.Bootstrap bootstrap(LocalNode current) {

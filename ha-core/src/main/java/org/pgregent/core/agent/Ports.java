@@ -1,6 +1,7 @@
 package org.pgregent.core.agent;
 
 import java.util.function.LongSupplier;
+import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.port.Guard;
@@ -20,5 +21,6 @@ public record Ports(
         Clock clock,
         Tasks tasks,
         Scripts scripts,
+        Clients clients,
         LongSupplier randomSeeds,
         Runnable waker) {}

@@ -32,6 +32,11 @@ public final class StatusBoard {
             return decision.memory().fencing().failsafe().right();
         }
 
+        /** Whether poolers and cooperating clients should hold new transactions, because the primary is drained. */
+        public boolean holdsClients() {
+            return decision.memory().drain().held().isPresent();
+        }
+
         public boolean failsafeBars(NodeName name) {
             return decision.memory().fencing().failsafe().excludes(name, cluster, settings);
         }

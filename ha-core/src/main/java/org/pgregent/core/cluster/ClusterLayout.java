@@ -1,15 +1,18 @@
 package org.pgregent.core.cluster;
 
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import org.pgregent.core.decide.Action.StatusUpdate;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
+import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
@@ -29,6 +32,8 @@ public final class ClusterLayout {
 
     /** The Patroni version that we publish in the member key. Patroni nodes and tools enable features based on it. */
     public static final String CONTRACT_VERSION = "4.1.5";
+
+    private static final String NO_DRAIN = "regent_no_drain";
 
     private final String base;
 
@@ -74,13 +79,18 @@ public final class ClusterLayout {
         return base + "/failsafe";
     }
 
+    /** A pgregent-specific key, which Patroni ignores. */
+    public String drain() {
+        return base + "/regent_drain";
+    }
+
     public String member(NodeName name) {
         return base + "/members/" + name.value();
     }
 
     /** Returns the keys whose change triggers an HA cycle. Member keys and /status change too often for that. */
     public Set<String> watchedKeys() {
-        return Set.of(leader(), initialize(), config(), failover(), sync(), failsafe());
+        return Set.of(leader(), initialize(), config(), failover(), sync(), failsafe(), drain());
     }
 
     /** Parses a DCS snapshot. {@code readNanos} is the monotonic time just before the read was sent. */
@@ -103,7 +113,8 @@ public final class ClusterLayout {
                 snapshot.get(failsafe())
                         .map(e -> new Versioned<>(
                                 FailsafeMap.of(Json.object(e.text()).orElse(Map.of())), version(e))),
-                snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))));
+                snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
+                snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))));
     }
 
     private static boolean isName(String text) {
@@ -190,7 +201,10 @@ public final class ClusterLayout {
         Optional<Map<String, Object>> fields = Json.object(text);
         if (fields.isPresent()) {
             return new FailoverRequest(
-                    text(fields.get(), "leader"), text(fields.get(), "member"), text(fields.get(), "scheduled_at"));
+                    text(fields.get(), "leader"),
+                    text(fields.get(), "member"),
+                    text(fields.get(), "scheduled_at"),
+                    !fields.get().containsKey(NO_DRAIN));
         }
         int colon = text.indexOf(':');
         return colon < 0 || text.startsWith("{") || text.startsWith("[") || text.startsWith("\"")
@@ -212,7 +226,23 @@ public final class ClusterLayout {
         request.leader().ifPresent(name -> fields.put("leader", name));
         request.candidate().ifPresent(name -> fields.put("member", name));
         request.scheduledAt().ifPresent(at -> fields.put("scheduled_at", at));
+        if (!request.drain()) {
+            fields.put(NO_DRAIN, "true");
+        }
         return Json.write(fields);
+    }
+
+    private static DrainKey parseDrain(String text) {
+        Map<String, Object> fields = Json.object(text).orElse(Map.of());
+        long millis = fields.get("timeout_ms") instanceof Number n ? n.longValue() : 0;
+        return new DrainKey(
+                text(fields, "leader").orElse(""),
+                Duration.ofMillis(Math.min(millis, DrainKey.TIMEOUT_MAX.toMillis())));
+    }
+
+    public byte[] renderDrain(DrainKey key) {
+        return Json.write(new TreeMap<>(
+                Map.of("leader", key.leader(), "timeout_ms", key.timeout().toMillis())));
     }
 
     public byte[] renderFailsafe(FailsafeMap map) {

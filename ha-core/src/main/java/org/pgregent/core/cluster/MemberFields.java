@@ -88,6 +88,11 @@ public final class MemberFields {
             fields.put("pause", true);
         }
         fields.put("regent_version", ownVersion);
+        node.clients()
+                .poolers()
+                .ifPresent(poolers -> fields.put(
+                        MemberView.POOLERS,
+                        poolers.drainedFor().map(MemberView.DRAINED_FOR::concat).orElse(MemberView.SERVING)));
         return fields;
     }
 

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.HistoryEntry;
@@ -68,6 +69,10 @@ public sealed interface Action {
     record WriteSync(SyncView sync, Optional<String> seenVersion) implements Action {}
 
     record DeleteSync(String seenVersion) implements Action {}
+
+    record WriteDrain(DrainKey key, Optional<String> seenVersion) implements Action {}
+
+    record DeleteDrain(String seenVersion) implements Action {}
 
     record ClearFailover(String seenVersion) implements Action {}
 

@@ -30,11 +30,17 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
         CONNECT,
         /** A checkpoint runs while clients are still served, to shorten the shutdown checkpoint. */
         CHECKPOINT,
+        /** New transactions wait, and running ones finish. */
+        DRAIN,
         STOP,
         /** PostgreSQL has stopped, and the leader verifies that its successor has received all WAL. */
         CONFIRM,
         /** The handover could not be completed, so PostgreSQL is started as primary again. */
-        TAKE_BACK
+        TAKE_BACK;
+
+        boolean precedesDrain() {
+            return this == CONNECT || this == CHECKPOINT;
+        }
     }
 
     HandoverMemory updated(Situation s) {
@@ -44,7 +50,7 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
         Optional<String> version = s.request().map(Versioned::version);
         boolean finished = !s.iLead()
                 || s.isHandingOver(Phase.TAKE_BACK) && s.postgres().isPrimary()
-                || (s.isHandingOver(Phase.CONNECT) || s.isHandingOver(Phase.CHECKPOINT))
+                || (s.isHandingOver(Phase.CONNECT) || s.isHandingOver(Phase.CHECKPOINT) || s.isHandingOver(Phase.DRAIN))
                         && !version.equals(progress.map(Progress::version));
         boolean runsAgain = s.iLead() || s.postgres().role().isPresent();
         return new HandoverMemory(

@@ -1,8 +1,8 @@
 package org.pgregent.core.decide;
 
-import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.RestartPlan;
+import org.pgregent.core.model.RestartRequest;
 
 /** The PostgreSQL restarts that an operator requested: the one in progress and the one scheduled for later. */
 public record RestartMemory(Optional<Restarting> underWay, Optional<RestartPlan> planned) implements Memory.Part {
@@ -13,5 +13,5 @@ public record RestartMemory(Optional<Restarting> underWay, Optional<RestartPlan>
      * A restart in progress. {@code requestId} is empty for a scheduled restart. {@code stopping} is false during the
      * preliminary checkpoint, which shortens the shutdown checkpoint.
      */
-    public record Restarting(Optional<Long> requestId, Optional<Duration> timeout, boolean stopping) {}
+    public record Restarting(Optional<Long> requestId, RestartRequest request, boolean stopping) {}
 }

@@ -32,7 +32,10 @@ final class SleepCalculator {
 
     /** Shortens the sleep to poll for standbys that connect or catch up. Polling slows down over time. */
     private static Duration whileStandbysCatchUp(Situation s, Memory next, Duration sleep) {
-        Duration limit = s.postgres().sync().clientsHeld() ? shorter(sleep, WHILE_CLIENTS_WAIT) : sleep;
+        Duration limit =
+                s.postgres().sync().clientsHeld() || next.drain().held().isPresent()
+                        ? shorter(sleep, WHILE_CLIENTS_WAIT)
+                        : sleep;
         return next.sync()
                 .primarySince()
                 .map(at -> next.sync().changedNanos())

@@ -27,7 +27,8 @@ public record ClusterView(
         Optional<Versioned<FailoverRequest>> failover,
         Optional<Versioned<SyncView>> sync,
         Optional<Versioned<FailsafeMap>> failsafe,
-        Optional<Versioned<List<HistoryEntry>>> history) {
+        Optional<Versioned<List<HistoryEntry>>> history,
+        Optional<Versioned<DrainKey>> drain) {
 
     public static final ClusterView UNKNOWN = new ClusterView(
             false,
@@ -37,6 +38,7 @@ public record ClusterView(
             Optional.empty(),
             Optional.empty(),
             List.of(),
+            Optional.empty(),
             Optional.empty(),
             Optional.empty(),
             Optional.empty(),
@@ -63,7 +65,8 @@ public record ClusterView(
                 failover,
                 sync,
                 failsafe,
-                history);
+                history,
+                drain);
     }
 
     public Optional<MemberView> member(NodeName name) {

@@ -8,8 +8,11 @@ import java.util.Optional;
 /**
  * A request in the /failover key: a switchover if it names the leader, otherwise a manual failover. Without a
  * candidate, any eligible member may take over. The node names are not validated and may not exist.
+ *
+ * @param drain whether a switchover first waits for the clients' running transactions
  */
-public record FailoverRequest(Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt) {
+public record FailoverRequest(
+        Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt, boolean drain) {
 
     public static final FailoverRequest NONE =
             new FailoverRequest(Optional.empty(), Optional.empty(), Optional.empty());
@@ -18,6 +21,10 @@ public record FailoverRequest(Optional<String> leader, Optional<String> candidat
         requireNonNull(leader, "leader");
         requireNonNull(candidate, "candidate");
         requireNonNull(scheduledAt, "scheduledAt");
+    }
+
+    public FailoverRequest(Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt) {
+        this(leader, candidate, scheduledAt, true);
     }
 
     public boolean isEmpty() {
@@ -50,6 +57,6 @@ public record FailoverRequest(Optional<String> leader, Optional<String> candidat
 
     /** Removes scheduled_at. The leader does so when the request is due, so other nodes' clocks do not matter. */
     public FailoverRequest withoutSchedule() {
-        return new FailoverRequest(leader, candidate, Optional.empty());
+        return new FailoverRequest(leader, candidate, Optional.empty(), drain);
     }
 }

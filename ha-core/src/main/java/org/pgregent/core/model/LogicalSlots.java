@@ -27,6 +27,15 @@ public record LogicalSlots(SortedMap<String, Logical> copied, SortedSet<String> 
         return new LogicalSlots(copied, failover);
     }
 
+    /** Adds the failover slots of this server if it is the primary. A new one reaches /status only in the next HA cycle. */
+    public LogicalSlots withThoseOf(PostgresView postgres) {
+        SortedSet<String> all = new TreeSet<>(failover);
+        postgres.slots().stream()
+                .filter(slot -> postgres.isPrimary() && slot.isFailover() && !slot.temporary())
+                .forEach(slot -> all.add(slot.name()));
+        return new LogicalSlots(copied, all);
+    }
+
     public SortedSet<String> names() {
         SortedSet<String> names = new TreeSet<>(failover);
         names.addAll(copied.keySet());

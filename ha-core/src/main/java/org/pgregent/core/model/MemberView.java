@@ -21,6 +21,12 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     /** A pgregent-specific field: the logical slots that a consumer can use if this standby is promoted. */
     public static final String READY_SLOTS = "regent_ready_slots";
 
+    /** A pgregent-specific field of a member with poolers: {@link #SERVING}, or {@link #DRAINED_FOR} and a version. */
+    public static final String POOLERS = "regent_poolers";
+
+    public static final String SERVING = "serving";
+    public static final String DRAINED_FOR = "drained for ";
+
     public MemberView {
         requireNonNull(name, "name");
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
@@ -59,6 +65,15 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
 
     public List<?> readySlots() {
         return fields.get(READY_SLOTS) instanceof List<?> names ? names : List.of();
+    }
+
+    public boolean hasPoolers() {
+        return fields.containsKey(POOLERS);
+    }
+
+    /** Whether the member's poolers have released their connections for this version of the /regent_drain key. */
+    public boolean poolersDrainedFor(String version) {
+        return (DRAINED_FOR + version).equals(fields.get(POOLERS));
     }
 
     public boolean mayBecomePrimary() {

@@ -28,7 +28,8 @@ public record NodeView(
         boolean shutdownRequested,
         List<NodeRequest.Submitted> requests,
         Membership membership,
-        FailsafeView failsafe) {
+        FailsafeView failsafe,
+        ClientsView clients) {
 
     public enum Bootstrap {
         /** The configuration has no bootstrap section, so this node never creates a cluster. */
@@ -80,7 +81,8 @@ public record NodeView(
                 shutdownRequested,
                 requests,
                 membership,
-                FailsafeView.NONE);
+                FailsafeView.NONE,
+                ClientsView.NONE);
     }
 
     public NodeView with(Tags otherTags, PostgresView otherPostgres) {
@@ -98,7 +100,8 @@ public record NodeView(
                 shutdownRequested,
                 requests,
                 membership,
-                failsafe);
+                failsafe,
+                clients);
     }
 
     public Optional<TaskView> runningTask() {

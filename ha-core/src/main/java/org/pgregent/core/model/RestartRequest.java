@@ -44,6 +44,11 @@ public record RestartRequest(Map<String, Object> fields) {
         return text("timeout").flatMap(value -> Conversions.integer(value, "s")).map(Duration::ofSeconds);
     }
 
+    /** Whether the restart of a primary first waits for the clients' running transactions. */
+    public boolean drain() {
+        return text("drain").flatMap(Conversions::bool).orElse(true);
+    }
+
     private Optional<String> text(String key) {
         return Optional.ofNullable(fields.get(key)).map(Object::toString);
     }

@@ -26,7 +26,7 @@ import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 
 /**
- * The leader's part of a switchover or manual failover: a checkpoint, a fast shutdown, and the release of the leader
+ * The leader's part of a switchover or manual failover: a checkpoint, a drain, a fast shutdown, and the release of the leader
  * key once another member has received the shutdown checkpoint. Until the release, it can be rolled back.
  */
 final class Handover {
@@ -118,7 +118,10 @@ final class Handover {
     private static Optional<Decision> preferReadySlots(Situation s, FailoverRequest request, List<NodeName> eligible) {
         List<MemberView> withSlots = eligible.stream()
                 .flatMap(name -> s.cluster().member(name).stream())
-                .filter(member -> s.logicalSlots().notReadyOn(member).isEmpty())
+                .filter(member -> s.logicalSlots()
+                        .withThoseOf(s.postgres())
+                        .notReadyOn(member)
+                        .isEmpty())
                 .toList();
         if (request.candidate().isPresent()
                 || withSlots.size() == eligible.size()
@@ -133,7 +136,8 @@ final class Handover {
                                 new FailoverRequest(
                                         request.leader(),
                                         Optional.of(member.name().value()),
-                                        Optional.empty()),
+                                        Optional.empty(),
+                                        request.drain()),
                                 s.request().orElseThrow().version()),
                         "%s: choosing %s, because its logical slots are ready"
                                 .formatted(request.description(), member.name())));
@@ -230,7 +234,7 @@ final class Handover {
                 next);
     }
 
-    /** Starts the next switchover step: test the connection to the candidate, run CHECKPOINT, stop PostgreSQL. */
+    /** Starts the next switchover step: test the connection to the candidate, run CHECKPOINT, drain, stop PostgreSQL. */
     private static Optional<Decision> runNextStep(Situation s, FailoverRequest request, NodeName candidate) {
         Optional<Upstream> address = s.cluster().member(candidate).flatMap(MemberView::asUpstream);
         if (request.isSwitchover()
@@ -241,17 +245,24 @@ final class Handover {
                     "%s: checking that standbys can connect to %s".formatted(request.description(), candidate),
                     enterPhase(s, Phase.CONNECT).withoutFailure(TaskKind.PROBE_UPSTREAM));
         }
-        if (!s.isHandingOver(Phase.CHECKPOINT)) {
+        if (!s.isHandingOver(Phase.CHECKPOINT) && !s.isHandingOver(Phase.DRAIN)) {
             return s.start(
                     new Action.Checkpoint(),
                     request.description() + ": running a checkpoint before stopping PostgreSQL",
                     enterPhase(s, Phase.CHECKPOINT).withoutFailure(TaskKind.CHECKPOINT));
         }
-        return s.start(
+        Optional<Decision> draining = request.isSwitchover() && request.drain()
+                ? Drain.awaitClients(
+                        s,
+                        "switchover",
+                        enterPhase(s, Phase.DRAIN),
+                        why -> deleteRequest(s, "switchover: " + why + Drain.REMEDY))
+                : Optional.empty();
+        return draining.or(() -> s.start(
                 new Action.StopPostgres(false),
                 request.description() + ": demoting myself",
                 // Reset the failure counts, so that a failed switchover has all attempts to restart the primary.
-                enterPhase(s, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY));
+                enterPhase(s, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY)));
     }
 
     private static Memory enterPhase(Situation s, Phase phase) {

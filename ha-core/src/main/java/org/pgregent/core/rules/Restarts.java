@@ -139,10 +139,7 @@ final class Restarts {
         }
         for (Submitted submitted : s.node().requests()) {
             if (submitted.request() instanceof NodeRequest.Restart restart) {
-                return begin(
-                        s,
-                        new Restarting(
-                                Optional.of(submitted.id()), restart.request().timeout(), false));
+                return begin(s, new Restarting(Optional.of(submitted.id()), restart.request(), false));
             }
         }
         return Optional.empty();
@@ -150,7 +147,7 @@ final class Restarts {
 
     /** Begins a restart that no request waits for. A synchronous standby first leaves the /sync key. */
     static Optional<Decision> beginUnrequested(Situation s) {
-        return begin(s, new Restarting(Optional.empty(), Optional.empty(), false));
+        return begin(s, new Restarting(Optional.empty(), RestartRequest.ANY, false));
     }
 
     private static Optional<Decision> begin(Situation s, Restarting restart) {
@@ -179,8 +176,12 @@ final class Restarts {
     }
 
     private static Optional<Decision> stop(Situation s, Restarting restart) {
-        Optional<Decision> needed =
-                SyncStandby.awaitRelease(s, s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())));
+        Memory waiting = s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty()));
+        Optional<Decision> needed = SyncStandby.awaitRelease(s, waiting)
+                .or(() -> restart.request().drain()
+                        ? Drain.awaitClients(
+                                s, "restart", waiting, why -> reportResult(s, restart, false, why + Drain.REMEDY))
+                        : Optional.empty());
         if (needed.isPresent()) {
             return needed;
         }
@@ -188,10 +189,16 @@ final class Restarts {
         Memory next = s.memory()
                 .withoutFailure(TaskKind.START_PRIMARY, TaskKind.START_REPLICA)
                 .with(new RestartMemory(
-                        Optional.of(new Restarting(restart.requestId(), restart.timeout(), true)), Optional.empty()));
+                        Optional.of(new Restarting(restart.requestId(), restart.request(), true)), Optional.empty()));
         return s.postgres().mayBeWritable()
-                ? s.start(new Action.RestartPrimary(restart.timeout()), "restarting as primary, with the lock", next)
-                : s.start(new Action.RestartReplica(upstream(s), restart.timeout()), "restarting as a secondary", next);
+                ? s.start(
+                        new Action.RestartPrimary(restart.request().timeout()),
+                        "restarting as primary, with the lock",
+                        next)
+                : s.start(
+                        new Action.RestartReplica(upstream(s), restart.request().timeout()),
+                        "restarting as a secondary",
+                        next);
     }
 
     private static Optional<Upstream> upstream(Situation s) {
@@ -294,7 +301,7 @@ final class Restarts {
         Optional<String> objection = objection(s);
         return objection.isPresent()
                 ? s.waitBecause("the scheduled restart is delayed: " + objection.get(), RunningTask.SOON)
-                : begin(s, new Restarting(Optional.empty(), plan.request().timeout(), false));
+                : begin(s, new Restarting(Optional.empty(), plan.request(), false));
     }
 
     private static Optional<Decision> cancelScheduled(Situation s, String why) {

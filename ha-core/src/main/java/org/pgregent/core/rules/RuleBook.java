@@ -97,6 +97,7 @@ public final class RuleBook {
             ruleGroup(
                     "Starting, monitoring and canceling long-running tasks",
                     always -> true,
+                    rule("the leader accepts clients again after a drain: they are resumed", Drain::finish),
                     rule("clean up after a failed bootstrap", Bootstrap::undo),
                     rule("cancel a reinit if the cluster has lost its leader", Reinitialization::cancelWithoutLeader),
                     rule("a restart was requested: restart PostgreSQL", Restarts::handleRequest),

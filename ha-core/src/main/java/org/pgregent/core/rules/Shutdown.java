@@ -58,9 +58,10 @@ final class Shutdown {
                 ? s.then(
                         new Action.ReleaseLeadership(Fencing.lastPosition(s)),
                         "agent shutdown: PostgreSQL is stopped, releasing the leader key")
-                : s.then(
-                        new Action.Exit(0, "PostgreSQL is stopped; the agent is exiting"),
-                        "agent shutdown: PostgreSQL is stopped");
+                : Drain.awaitResume(s)
+                        .or(() -> s.then(
+                                new Action.Exit(0, "PostgreSQL is stopped; the agent is exiting"),
+                                "agent shutdown: PostgreSQL is stopped"));
     }
 
     /**
@@ -112,6 +113,14 @@ final class Shutdown {
                     "agent shutdown: PostgreSQL has just started: waiting for a standby to connect, so that it can receive the last WAL",
                     Duration.ofMillis(100));
         }
+        Optional<Decision> draining = failed == 0
+                ? Drain.awaitClients(s, "agent shutdown", s.memory(), why -> stopNow(s, failed)
+                        .map(stop -> stop.withWarning("Stopping PostgreSQL although " + why)))
+                : Optional.empty();
+        return draining.or(() -> stopNow(s, failed));
+    }
+
+    private static Optional<Decision> stopNow(Situation s, int failed) {
         Memory next = s.iLead() && s.postgres().isPrimary()
                 ? s.memory()
                         .withoutFailure(TaskKind.START_PRIMARY)

@@ -104,7 +104,8 @@ class CallbackStateTest {
                 known.failover(),
                 known.sync(),
                 known.failsafe(),
-                known.history());
+                known.history(),
+                Optional.empty());
     }
 
     private static NodeView node(String observed) {

@@ -10,7 +10,9 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.GuardView;
@@ -46,12 +48,14 @@ import org.pgregent.core.model.Versioned;
  *     unreachable                the DCS is unreachable
  *     leader=NAME/other          the leader key is not attached to this node's lease
  *     failover=n1/n2@+60s        leader/candidate, both optional, and the scheduled time
+ *     drain=n1                   the /regent_drain key of leader n1; no-drain: the switchover skips the drain
  *     published=n2:95,perm:90    the slot positions in the /status key
  *     reserved-tl=2              the last timeline reserved for a promotion (memory next=2: by this node)
  *     failover-slot=b            the primary's failover slot; catalog-xmin=n1:700 is that of its physical slots
  *     standby-led=3              a standby leader wrote the /status key when /history ended with timeline 3
  * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
  *     pgregent                   runs pgregent
+ *     poolers=serving|drained    has poolers
  *     outside                    follows a primary that is not a member in this DCS
  *     not-streaming              does not stream from this node
  *     promoted                   is about to become primary
@@ -59,6 +63,7 @@ import org.pgregent.core.model.Versioned;
  * node replica lsn=90 tl=1 started=-60s pending request=restart/role:replica
  *     lease=none|lost|15s        15s is the time until a primary must stop
  *     old-ttl                    the ttl of the lease differs from the configured ttl
+ *     poolers=serving|paused|drained, session=cooperating|plain   the session is in a transaction
  *     guard=absent|idle|armed
  *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
@@ -79,6 +84,8 @@ import org.pgregent.core.model.Versioned;
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
  *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2
  *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
+ *     draining=1s drainSeen=1s   the time since this leader began a drain, and since it saw the key
+ *     stopSeen                   this node has seen the leader that wrote the key stop PostgreSQL
  *     backingOff                 the failed tasks may not be repeated yet
  *     acquiredOnRequest          this node acquired the leader key because of the /failover key
  *     backoff=20s                how much longer this node stays out of the leader election
@@ -95,6 +102,7 @@ final class Scenario {
     static final String ID = "7710461402056691073";
     static final String OTHER_ID = "7710461402056690000";
     static final long NOW = Duration.ofHours(1).toNanos();
+    private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(2);
     private static final String LEASE = "lease-1";
 
     private final Map<String, Object> config = new LinkedHashMap<>();
@@ -225,6 +233,9 @@ final class Scenario {
         w.get("tags").ifPresent(t -> fields.put("tags", tags(t)));
         w.number("lsn").ifPresent(l -> fields.put("xlog_location", l));
         w.get("ready").ifPresent(slot -> fields.put(MemberView.READY_SLOTS, List.of(slot)));
+        w.get("poolers")
+                .ifPresent(state -> fields.put(
+                        MemberView.POOLERS, state.equals("drained") ? MemberView.DRAINED_FOR + "v-drain" : state));
         if (w.has("pgregent")) {
             fields.put("regent_version", "1");
         }
@@ -253,10 +264,11 @@ final class Scenario {
                 cluster.get("leader").map(Scenario::leader),
                 membersIncludingSelf(),
                 status(),
-                cluster.get("failover").map(Scenario::failover),
+                cluster.get("failover").map(this::failover),
                 cluster.get("sync").map(SyncTokens::key),
                 failsafe.key(),
-                cluster.get("history").map(Scenario::history));
+                cluster.get("history").map(Scenario::history),
+                cluster.get("drain").map(leader -> new Versioned<>(new DrainKey(leader, DRAIN_TIMEOUT), "v-drain")));
         return cluster.has("unreachable") ? view.unreachable("the store does not answer") : view;
     }
 
@@ -320,7 +332,7 @@ final class Scenario {
     }
 
     /** Parses the /failover key: {@code n1/n2@+60s} is a switchover from n1 to n2, scheduled in 60 s. */
-    private static Versioned<FailoverRequest> failover(String text) {
+    private Versioned<FailoverRequest> failover(String text) {
         String[] parts = text.split("@", 2);
         String[] names = parts[0].split("/", 2);
         Optional<String> at = parts.length < 2
@@ -333,7 +345,8 @@ final class Scenario {
                 new FailoverRequest(
                         Optional.of(names[0]).filter(n -> !n.isEmpty()),
                         Optional.of(names[1]).filter(n -> !n.isEmpty()),
-                        at),
+                        at,
+                        !cluster.has("no-drain")),
                 "v-failover");
     }
 
@@ -368,7 +381,25 @@ final class Scenario {
                 node.has("shutdown"),
                 requests(),
                 membership(),
-                failsafe.view());
+                failsafe.view(),
+                clients());
+    }
+
+    private ClientsView clients() {
+        return new ClientsView(
+                DRAIN_TIMEOUT,
+                node.get("poolers")
+                        .map(state -> new ClientsView.Poolers(
+                                Optional.of("v-drain").filter(any -> state.equals("drained")),
+                                !state.equals("serving"))),
+                node.get("session").stream()
+                        .map(kind -> new ClientsView.Session(
+                                42,
+                                "app",
+                                Duration.ofSeconds(60),
+                                Optional.of(Duration.ofSeconds(9)),
+                                kind.equals("cooperating")))
+                        .toList());
     }
 
     /**
@@ -617,6 +648,9 @@ final class Scenario {
                         Optional.empty()),
                 promotionMemory(),
                 handoverMemory(),
+                new DrainMemory(
+                        ago("draining"),
+                        ago("drainSeen").map(at -> new DrainMemory.Seen("v-drain", at, memory.has("stopSeen"), true))),
                 new RecoveryMemory(Optional.empty(), verdict()),
                 restartMemory(),
                 SyncTokens.leader(memory, node),
@@ -702,7 +736,7 @@ final class Scenario {
                 .map(text -> text.split("/", 2))
                 .map(parts -> new RestartMemory.Restarting(
                         Optional.of(parts.length > 1 ? Long.parseLong(parts[1]) : 7),
-                        Optional.empty(),
+                        new RestartRequest(memory.has("no-drain") ? Map.of("drain", false) : Map.of()),
                         parts[0].equals("STOP")));
         Optional<RestartPlan> planned = memory.get("scheduled")
                 .map(text -> text.split("/", 2))

@@ -29,7 +29,9 @@ class ScenariosTest {
     record ScenarioCase(Path file, int line, List<String> comment, List<String> situation, String answer) {
         String actual() {
             Decision d = Scenario.parse(situation).decide(DECIDER);
-            return "→ %s because \"%s\"".formatted(d.action(), d.because());
+            return "→ %s because \"%s\"%s"
+                    .formatted(
+                            d.action(), d.because(), d.memory().drain().held().isPresent() ? ", holding clients" : "");
         }
 
         String rule() {

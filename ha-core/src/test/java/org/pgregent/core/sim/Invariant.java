@@ -48,6 +48,8 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String STANDBY_CLUSTER_READ_ONLY = "standby-cluster-accepts-no-writes";
     static final String NO_CHANGE_SKIPPED = "logical-slot-skips-no-change";
 
+    static final String EVERY_PAUSE_ENDS = "every-pause-of-a-pooler-ends";
+
     static final String LEFT_RUNNING = "working-primary-is-not-stopped";
     static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
 

@@ -288,7 +288,8 @@ class KnownBugsTest {
                 c.failover(),
                 c.sync(),
                 c.failsafe(),
-                c.history());
+                c.history(),
+                c.drain());
         return new Situation(seen, s.node(), s.settings(), s.now(), s.memory());
     }
 

@@ -67,6 +67,11 @@ final class Mutants {
                             return call.call();
                         })),
                 Mutant.world(
+                        "resumes-only-for-a-new-leader",
+                        Invariant.EVERY_PAUSE_ENDS,
+                        "a pooler stays paused after a restart or a refused switchover",
+                        cluster -> cluster.pooler().resumesOnlyForNewLeader = true),
+                Mutant.world(
                         "sync-no-primary-conninfo",
                         Invariant.SYNC_ELECTS,
                         "a standby without an upstream has no primary_conninfo, and so reports no receive position",

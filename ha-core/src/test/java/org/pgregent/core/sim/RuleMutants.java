@@ -424,7 +424,8 @@ final class RuleMutants {
                 c.failover(),
                 c.sync(),
                 c.failsafe(),
-                c.history());
+                c.history(),
+                c.drain());
         return new Situation(falsified, s.node(), s.settings(), s.now(), s.memory());
     }
 

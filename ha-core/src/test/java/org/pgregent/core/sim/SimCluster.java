@@ -33,6 +33,7 @@ final class SimCluster {
     private final Liveness liveness;
     private final OtherSite otherSite;
     private final SlotConsumer consumer;
+    private final SimPooler pooler;
     private final SimAgent.Factory agentFactory;
     private final Mutant mutant;
     private final List<SimNode> nodes = new ArrayList<>();
@@ -61,6 +62,7 @@ final class SimCluster {
         this.liveness = new Liveness(this);
         this.otherSite = new OtherSite(this);
         this.consumer = new SlotConsumer(this);
+        this.pooler = new SimPooler(this);
         for (int i = 0; i < setup.nodes(); i++) {
             nodes.add(new SimNode(this, i));
         }
@@ -145,6 +147,10 @@ final class SimCluster {
         return consumer;
     }
 
+    SimPooler pooler() {
+        return pooler;
+    }
+
     long highestTimeline() {
         return timelineUses.lastKey();
     }
@@ -223,6 +229,7 @@ final class SimCluster {
         ledger.recordNodeStates();
         failoverRequests.check();
         liveness.check();
+        pooler.check();
         scheduler.after(60 * MILLI + random.nextLong(80 * MILLI), this::tick);
     }
 
@@ -318,6 +325,9 @@ final class SimCluster {
                         + pg.upstream.map(u -> u.host()).orElse("nobody"));
             }
         }
-        return syncGuarantee.healthProblem(primary.get()).or(consumer::healthProblem);
+        return syncGuarantee
+                .healthProblem(primary.get())
+                .or(consumer::healthProblem)
+                .or(pooler::healthProblem);
     }
 }

@@ -215,6 +215,7 @@ final class SimNode {
                         clock.seenBy(agentProcess),
                         new SimTasks(this, agentProcess),
                         new SimScripts(this, agentProcess),
+                        cluster.pooler().seenBy(this, () -> wakeAgent(agentProcess)),
                         random::nextLong,
                         () -> wakeAgent(agentProcess)));
         SimAgent running = cluster.agentFactory().make(local(), ports);

@@ -47,6 +47,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -61,6 +62,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -75,6 +77,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -89,6 +92,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -103,6 +107,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -117,6 +122,7 @@ final class Wrappers {
                 p.clock(),
                 p.tasks(),
                 scripts,
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -131,6 +137,7 @@ final class Wrappers {
                 clock,
                 p.tasks(),
                 p.scripts(),
+                p.clients(),
                 p.randomSeeds(),
                 p.waker());
     }

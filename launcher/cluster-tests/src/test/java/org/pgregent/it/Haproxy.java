@@ -22,7 +22,7 @@ import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** A real HAProxy with the usual configuration: it uses the agents' health checks to find the primary and the replicas. */
-final class Haproxy implements AutoCloseable {
+public final class Haproxy implements AutoCloseable {
 
     private static final String CONFIGURATION = """
             global
@@ -59,7 +59,11 @@ final class Haproxy implements AutoCloseable {
         this.reads = reads;
     }
 
-    static Haproxy inFrontOf(ClusterHarness harness) throws IOException {
+    int writePort() {
+        return writes;
+    }
+
+    public static Haproxy inFrontOf(ClusterHarness harness) throws IOException {
         Path program = Path.of("/usr/sbin/haproxy");
         assertThat(program).as("installed by bin/dev/install-test-tools").isExecutable();
         String servers = harness.nodes().stream()

@@ -78,6 +78,10 @@ class LogicalSlotsIT {
             } else {
                 subscribeToAPermanentSlot(harness, subscriber);
             }
+            harness.await("the standbys to have the subscription's slot", () -> harness.nodes().stream()
+                    .allMatch(
+                            node -> harness.query(node, "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'orders'")
+                                    .isPresent()));
             Process consumer = page.start("pg_recvlogical");
             try {
                 harness.startWriters();

@@ -46,6 +46,11 @@ class TwoSitesIT {
         west = harness.nodes().subList(2, 4);
         page = new DocPage("two-sites.md", harness, binDir, directory)
                 .withHosts("east1,east2", east)
+                .with(
+                        "host=west1,west2 -s standby_cluster.port=5432,5432",
+                        "host=127.0.0.1,127.0.0.1 -s standby_cluster.port=%d,%d"
+                                .formatted(
+                                        west.get(0).postgresPort(), west.get(1).postgresPort()))
                 .withHosts("west1,west2", west);
         Map<String, Object> fromPage =
                 ClusterHarness.section(ClusterHarness.section(page.yaml("bootstrap:"), "bootstrap"), "dcs");
@@ -139,17 +144,34 @@ class TwoSitesIT {
         assertThat(harness.awaitValue(second, "SELECT to_regclass('lost') IS NULL"))
                 .isEqualTo("t");
 
-        DemoNode primary = awaitSite(east, "/primary");
         for (DemoNode node : east) {
             harness.killAgentAndPostgres(node);
         }
         assertThat(page.run("west.yml promote-cluster", "y\n")).contains("cannot be reached");
         awaitSite(west, "/primary");
-        harness.start(primary);
-        awaitSite(List.of(primary), "/primary");
-        page.run("east.yml demote-cluster");
-        harness.start(other(east, primary));
+        harness.await(
+                "the old site's keys to expire",
+                () -> !CtlProgram.viaDcs(east.get(0), "", "list").stdout().contains("Leader"));
+        long returned = System.nanoTime();
+        page.run("standby_cluster.primary_slot_name=east");
+        start(east);
         awaitReplication(west, east);
+        east.forEach(
+                node -> assertThat(harness.writer(node).firstAfter(returned)).isEmpty());
+    }
+
+    @Test
+    void aSiteThatStayedPrimaryIsRewoundWhenItIsDemoted() throws Exception {
+        startEast("sites-both", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        start(west);
+        awaitReplication(east, west);
+        assertThat(page.run("west.yml promote-cluster", "y\n")).contains("accepts writes");
+        harness.awaitWritesOn(awaitSite(east, "/primary"), System.nanoTime());
+        page.run("east.yml demote-cluster");
+        awaitReplication(west, east);
+        for (DemoNode node : east) {
+            assertThat(harness.logOf(node)).contains("pg_rewind exit code=0");
+        }
     }
 
     /** PostgreSQL 13 reads restore_command only when it starts. */

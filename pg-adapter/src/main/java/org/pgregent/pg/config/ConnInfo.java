@@ -163,6 +163,12 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
         putPresent(parameters, "user", environment.get("PGUSER"));
         putPresent(parameters, "password", environment.get("PGPASSWORD"));
         putPresent(parameters, "dbname", environment.get("PGDATABASE"));
+        parameters.putAll(parameters(text));
+        return of(parameters);
+    }
+
+    static Map<String, String> parameters(String text) {
+        Map<String, String> parameters = new LinkedHashMap<>();
         if (text.startsWith("postgres://") || text.startsWith("postgresql://")) {
             fromUrl(text, parameters);
         } else {
@@ -173,6 +179,10 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
                         "must be a URL or a connection string like 'host=a port=5432 user=b'");
             }
         }
+        return parameters;
+    }
+
+    static ConnInfo of(Map<String, String> parameters) {
         try {
             int port = Integer.parseInt(parameters.getOrDefault("port", "5432"));
             return new ConnInfo(

@@ -176,6 +176,24 @@ public final class Connections {
                 replicationProperties(passwords.remoteUsers().replication(), deadline));
     }
 
+    /** Connects to the server that a connection string names, as the user that it names. */
+    public Connection to(PoolerConfig.Server server, boolean isPoolerConsole, Deadline deadline) throws SQLException {
+        ConnInfo at = server.address();
+        Properties properties =
+                properties(new Credentials(at.user(), at.password(), server.options()), "pgregent", deadline);
+        if (isPoolerConsole) {
+            // The console takes simple queries only, and rejects the SET that pgjdbc sends after the login. pgjdbc
+            // omits
+            // that SET on a replication connection, and without a minimum version it does not request replication.
+            properties.setProperty("preferQueryMode", "simple");
+            properties.setProperty("replication", "database");
+            properties.remove("assumeMinServerVersion");
+        }
+        at.socket().ifPresent(socket -> UnixSocketFactory.use(socket, properties));
+        String host = at.socket().isPresent() ? "localhost" : at.host().replaceAll("[\\[\\]]", "");
+        return open(List.of(new HostAndPort(host, at.port())), at.database(), properties);
+    }
+
     private Properties replicationProperties(Credentials user, Deadline deadline) {
         Properties properties = properties(user, config.name().value(), deadline);
         properties.setProperty("replication", "true");

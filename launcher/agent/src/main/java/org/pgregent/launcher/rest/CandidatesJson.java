@@ -7,6 +7,7 @@ import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.LogicalSlots;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 
@@ -15,8 +16,8 @@ final class CandidatesJson {
 
     private CandidatesJson() {}
 
-    static List<Map<String, Object>> of(Cycle cycle) {
-        LogicalSlots slots = LogicalSlots.of(cycle.cluster(), cycle.settings());
+    static List<Map<String, Object>> of(Cycle cycle, PostgresView postgres) {
+        LogicalSlots slots = LogicalSlots.of(cycle.cluster(), cycle.settings()).withThoseOf(postgres);
         return cycle.cluster().members().stream()
                 .map(member -> {
                     Optional<String> reason = ineligibilityReason(member, cycle);

@@ -37,7 +37,7 @@ final class ExplainJson {
         cycle.ifPresent(last -> {
             json.put("decision", decision(last));
             json.put("inputs", inputs(last));
-            json.put("candidates", CandidatesJson.of(last));
+            json.put("candidates", CandidatesJson.of(last, node.postgres()));
             json.put(
                     "lease_remaining_seconds",
                     last.node().lease().writeRight().leftAt(nowNanos).toMillis() / MILLIS);

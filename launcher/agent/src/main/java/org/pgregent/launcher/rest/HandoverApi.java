@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
@@ -76,6 +77,7 @@ public final class HandoverApi {
         Optional<String> leader = text(body, "leader");
         Optional<String> candidate = text(body, "candidate").or(() -> text(body, "member"));
         Optional<String> scheduled = text(body, "scheduled_at");
+        boolean drain = text(body, "drain").flatMap(Conversions::bool).orElse(true);
         LOG.info(
                 "received {} request with leader={} candidate={} scheduled_at={}",
                 kind.word,
@@ -87,7 +89,7 @@ public final class HandoverApi {
             return Reply.text(503, "the DCS did not answer");
         }
         try {
-            return submit(kind, new FailoverRequest(leader, candidate, scheduled), cluster.get());
+            return submit(kind, new FailoverRequest(leader, candidate, scheduled, drain), cluster.get());
         } catch (Refused refused) {
             return Reply.text(refused.status, String.valueOf(refused.getMessage()));
         }
@@ -110,7 +112,7 @@ public final class HandoverApi {
         if (at.isEmpty()) {
             checkCluster(kind, request, cluster);
         }
-        FailoverRequest submitted = new FailoverRequest(request.leader(), request.candidate(), at);
+        FailoverRequest submitted = new FailoverRequest(request.leader(), request.candidate(), at, request.drain());
         Instant requested = operations.wall();
         refuseIf(!operations.writeFailoverRequest(submitted), 503, "failed to write failover key into DCS");
         operations.wake();

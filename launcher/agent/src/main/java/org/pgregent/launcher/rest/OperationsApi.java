@@ -80,6 +80,8 @@ public final class OperationsApi {
                         ? Optional.empty()
                         : bad("Timeout should be a positive number of seconds");
             case "restart_pending" -> Optional.empty();
+            case "drain" ->
+                Conversions.bool(value).isPresent() ? Optional.empty() : bad("drain should be true or false");
             default -> bad("Unknown filter for the scheduled restart: " + key.replace("<", "&lt;"));
         };
     }

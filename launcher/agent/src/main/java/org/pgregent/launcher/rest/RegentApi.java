@@ -34,6 +34,7 @@ final class RegentApi {
 
     private final StatusBoard board;
     private final Postgres postgres;
+    private final Supplier<Map<String, Object>> drain;
     private final Clock clock;
     private final AccessControl access;
     private final Meters meters;
@@ -45,12 +46,14 @@ final class RegentApi {
             NodeName name,
             StatusBoard board,
             Postgres postgres,
+            Supplier<Map<String, Object>> drain,
             Clock clock,
             AccessControl access,
             Meters meters,
             Function<Cycle, NodeStatus> status) {
         this.board = board;
         this.postgres = postgres;
+        this.drain = drain;
         this.clock = clock;
         this.access = access;
         this.meters = meters;
@@ -89,9 +92,13 @@ final class RegentApi {
                                 leaderChanges.last(),
                                 clock.monotonicNanos()));
             case "/regent/decisions" -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
+            case "/regent/drain" -> Reply.json(200, drain.get());
             case "/regent/source" -> Reply.json(200, Map.of("source", source(status)));
             default ->
-                Reply.text(404, "unknown path; use /regent/explain, /regent/decisions, /regent/source or " + EVENTS);
+                Reply.text(
+                        404,
+                        "unknown path; use /regent/explain, /regent/decisions, /regent/drain, /regent/source or "
+                                + EVENTS);
         };
     }
 

@@ -4,6 +4,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
@@ -92,6 +93,7 @@ public final class RestApi {
             StatusBoard board,
             Dcs dcs,
             Postgres postgres,
+            Supplier<Map<String, Object>> drain,
             Clock clock,
             HandoverApi handovers,
             ConfigApi configuration,
@@ -103,6 +105,7 @@ public final class RestApi {
                 local.name(),
                 board,
                 postgres,
+                drain,
                 clock,
                 access,
                 meters,

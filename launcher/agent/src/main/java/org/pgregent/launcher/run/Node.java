@@ -32,6 +32,7 @@ import org.pgregent.launcher.rest.client.HttpPeers;
 import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.clients.PgClients;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -167,8 +168,9 @@ public final class Node implements NodeLifecycle {
         watchers.forEach(created.statusBoard()::onCycle);
         created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
         created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
-        try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class)) {
-            LOG.debug("Created the service registration {}", services);
+        try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
+                PgClients clients = injector.getInstance(PgClients.class)) {
+            LOG.debug("Created the service registration {} and the pooler client {}", services, clients);
             requireValidCredentials(postgres);
             RestServer early = rest.get();
             if (early == null) {
@@ -236,6 +238,7 @@ public final class Node implements NodeLifecycle {
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
         injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
+            injector.getInstance(PgClients.class).configure(next.regent().drain());
             ServerConfig server = injector.getInstance(ServerConfig.class);
             // Lock ServerConfig, because the HA cycle uses it concurrently to change the agent's settings.
             synchronized (server) {

@@ -31,6 +31,7 @@ import org.pgregent.launcher.config.ServerConfig;
 import org.pgregent.launcher.rest.AgentNodeOperations;
 import org.pgregent.launcher.rest.ConfigApi;
 import org.pgregent.launcher.rest.DcsClusterOperations;
+import org.pgregent.launcher.rest.DrainJson;
 import org.pgregent.launcher.rest.HandoverApi;
 import org.pgregent.launcher.rest.OperationsApi;
 import org.pgregent.launcher.rest.RestApi;
@@ -39,6 +40,7 @@ import org.pgregent.launcher.rest.client.HttpPeers;
 import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.process.BootClock;
 
 /** The Guice module that creates the components of one agent, all as singletons. */
@@ -99,6 +101,14 @@ final class Wiring extends AbstractModule {
     @Singleton
     PgPostgres postgres() throws PostgresException {
         return new PgPostgres(config.postgres());
+    }
+
+    @Provides
+    @Singleton
+    PgClients clients(PgPostgres server, Waker waker) {
+        PgClients clients = server.clients(waker);
+        clients.configure(config.regent().drain());
+        return clients;
     }
 
     @Provides
@@ -199,6 +209,7 @@ final class Wiring extends AbstractModule {
             Clock clock,
             Tasks tasks,
             PgPostgres server,
+            PgClients clients,
             Waker waker,
             DynamicConfigFile cached,
             ManagedPostmaster postmaster,
@@ -214,6 +225,7 @@ final class Wiring extends AbstractModule {
                         clock,
                         tasks,
                         server.scripts(),
+                        clients,
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
         agent.statusBoard()
@@ -257,6 +269,7 @@ final class Wiring extends AbstractModule {
             Agent agent,
             Dcs dcs,
             Postgres postgres,
+            PgClients clients,
             Clock clock,
             Peers peers,
             Waker waker,
@@ -270,6 +283,7 @@ final class Wiring extends AbstractModule {
                 agent.statusBoard(),
                 dcs,
                 postgres,
+                () -> DrainJson.of(clients, agent.statusBoard()),
                 clock,
                 HandoverApi.over(operations, local.shortestTtl()),
                 new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),

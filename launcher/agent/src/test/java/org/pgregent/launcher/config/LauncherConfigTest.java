@@ -19,10 +19,13 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.Secrets;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.plugin.StubProvider;
 import org.pgregent.pg.WatchdogConfig;
+import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PoolerConfig;
 
 class LauncherConfigTest {
 
@@ -150,7 +153,11 @@ class LauncherConfigTest {
         assertThat(config.bootstrap()).contains(Map.of("ttl", 20, "postgresql", Map.of("use_pg_rewind", true)));
         assertThat(config.tags().all()).containsExactly(Map.entry("clonefrom", true), Map.entry("rack", 7));
         assertThat(config.regent())
-                .isEqualTo(new RegentSection(Path.of("/srv/state"), Duration.ofSeconds(6), Optional.of("pg")));
+                .isEqualTo(new RegentSection(
+                        Path.of("/srv/state"),
+                        Duration.ofSeconds(6),
+                        Optional.of("pg"),
+                        new PoolerConfig.Drain(Duration.ofSeconds(2), List.of())));
         PgConfig postgres = config.postgres();
         assertThat(postgres.network().listen()).containsExactly("127.0.0.1", "10.0.0.1");
         assertThat(postgres.network().connect()).isEqualTo(new HostAndPort("db1.example.org", 5433));
@@ -227,6 +234,43 @@ class LauncherConfigTest {
     }
 
     /** Relative paths must work because many tutorials use a relative data_dir. */
+    @Test
+    void readsPoolersWithoutShowingTheirPasswords() throws ConfigException, IOException {
+        LauncherConfig config = read(MINIMAL + """
+                regent:
+                  drain_timeout: 500ms
+                  poolers:
+                    - console: host=10.0.0.9 user=admin password='s3cret word'
+                      target: postgres://10.0.0.9:5000
+                """, Map.of());
+
+        assertThat(config.regent().drain().timeout()).isEqualTo(Duration.ofMillis(500));
+        PoolerConfig pooler = config.regent().drain().poolers().get(0);
+        assertThat(pooler.console().address())
+                .isEqualTo(new ConnInfo("10.0.0.9", 6432, "admin", Optional.of("s3cret word"), "pgbouncer"));
+        assertThat(pooler.target().orElseThrow()).hasToString("10.0.0.9:5000");
+        assertThat(config.regent() + " " + Secrets.maskedMap(config.document().values()))
+                .doesNotContain("s3cret", "word'");
+    }
+
+    @Test
+    void rejectsInvalidPoolersWithoutShowingTheirPasswords() {
+        ConfigException refused = catchThrowableOfType(ConfigException.class, () -> read(MINIMAL + """
+                regent:
+                  drain_timeout: 2h
+                  poolers:
+                    - console: host=a password=two s3cret
+                    - consol: host=b password=s3cret
+                """, Map.of()));
+
+        assertThat(refused.problems())
+                .anySatisfy(p -> assertThat(p).startsWith("regent.drain_timeout '2h' is not a time from 0 to 60 s"))
+                .anySatisfy(p -> assertThat(p).startsWith("regent.poolers.1.console '(hidden)' must be a URL or"))
+                .anySatisfy(p -> assertThat(p).startsWith("regent.poolers.2.consol '(hidden)' is not a known key"))
+                .anySatisfy(p -> assertThat(p).startsWith("regent.poolers.2.console is not defined"))
+                .noneMatch(p -> p.contains("s3cret"));
+    }
+
     @Test
     void aRelativePathIsResolvedAgainstTheWorkingDirectory() throws Exception {
         LauncherConfig config = read(MINIMAL.replace("/srv/pg/main", "data/pg"), Map.of());

@@ -112,6 +112,7 @@ final class FakeNodeOperations implements NodeOperations {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
+                Optional.empty(),
                 Optional.empty());
         return decider.decide(cluster, node, settings, new Now(nanos, wall(), 0), memory);
     }

@@ -68,6 +68,7 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
+                Optional.empty(),
                 Optional.empty());
         Cycle cycle = new Cycle(
                 cluster,

@@ -129,6 +129,7 @@ public final class RestFixture {
                 board,
                 dcs,
                 fakePostgres,
+                Map::of,
                 clock,
                 HandoverApi.over(
                         new DcsClusterOperations(writeDcs, layout, peers, clock, board, wakes::incrementAndGet),

@@ -27,8 +27,8 @@ final class FailoverCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        var options =
-                new HandoverDialog.HandoverOptions("failover", Optional.empty(), candidate, Optional.empty(), force);
+        var options = new HandoverDialog.HandoverOptions(
+                "failover", Optional.empty(), candidate, Optional.empty(), force, true);
         new HandoverDialog(terminal(), connector().api(), cluster(cluster), options).run();
         return 0;
     }

@@ -30,7 +30,8 @@ final class HandoverDialog {
             Optional<String> leader,
             Optional<String> candidate,
             Optional<String> scheduled,
-            boolean force) {
+            boolean force,
+            boolean drain) {
 
         boolean isSwitchover() {
             return action.equals("switchover");
@@ -165,6 +166,9 @@ final class HandoverDialog {
             body.put("leader", leader.map(Member::name).orElse(null));
         }
         at.ifPresent(time -> body.put("scheduled_at", time.iso()));
+        if (!options.drain()) {
+            body.put("drain", false);
+        }
         Optional<String> url =
                 leader.or(() -> state.member(candidate.orElse(""))).flatMap(Member::api);
         Answer answer;
@@ -175,7 +179,8 @@ final class HandoverDialog {
             cluster.writeFailoverKey(new FailoverRequest(
                     options.isSwitchover() ? leader.map(Member::name) : Optional.empty(),
                     candidate,
-                    at.map(ScheduledTime::iso)));
+                    at.map(ScheduledTime::iso),
+                    options.drain()));
             show();
             return;
         }

@@ -63,6 +63,12 @@ final class RestartCommand extends CtlCommand {
             description = "Allow a failover if restarting the primary takes longer than this.")
     private Optional<String> timeout = Optional.empty();
 
+    @Option(
+            names = "--no-drain",
+            description =
+                    "Do not wait for the running transactions of poolers and cooperating clients on the primary; they fail. Members that run Patroni reject this option.")
+    private boolean noDrain;
+
     @Override
     int run() throws CtlException {
         Cluster cluster = cluster(Optional.of(selection.cluster));
@@ -133,6 +139,9 @@ final class RestartCommand extends CtlCommand {
                 throw new CtlException("Invalid PostgreSQL version: " + older);
             }
             body.put("postgres_version", older);
+        }
+        if (noDrain) {
+            body.put("drain", false);
         }
         at.ifPresent(time -> body.put("schedule", time.iso()));
         timeout.ifPresent(seconds -> body.put("timeout", seconds));

@@ -240,6 +240,17 @@ final class GlobalKeys {
                                 20,
                                 "minimum ttl that this node accepts, in seconds; lower it to allow a ttl below 20")
                         .withDefault(20),
+                text(
+                                "regent.drain_timeout",
+                                "how long a switchover, restart or shutdown waits for the running transactions of poolers and cooperating clients, in seconds or with a unit; 0 turns the drain off")
+                        .withDefault(2)
+                        .reloads(),
+                key(
+                                Kind.LIST,
+                                "regent.poolers",
+                                "PgBouncer instances that this agent pauses during a drain and directs to the primary; each item has console, and target or databases_file")
+                        .secret()
+                        .reloads(),
                 text("regent.user", "operating system user that the agent switches to when started as root")
                         .defaultDescription("the owner of the data directory, or postgres"),
                 flag("regent.witness", "run only an embedded ZooKeeper server on this node, without PostgreSQL")

@@ -132,6 +132,20 @@ public final class Section {
         return lines;
     }
 
+    /** Returns the items of a list of mappings. */
+    public List<Section> items(String key) {
+        Object value = rawValue(key);
+        if (value != null && !(value instanceof List<?> list && list.stream().allMatch(Map.class::isInstance))) {
+            problem(key, "is not a list of dictionaries", "begin each item with a dash, followed by its keys");
+            return List.of();
+        }
+        List<Section> items = new ArrayList<>();
+        for (Object item : value == null ? List.of() : (List<?>) value) {
+            items.add(new Section(at(key) + "." + (items.size() + 1), strings((Map<?, ?>) item), problems));
+        }
+        return items;
+    }
+
     public Map<String, String> texts(String key) {
         Map<String, String> texts = new LinkedHashMap<>();
         section(key).values.forEach((name, value) -> {

@@ -1,0 +1,127 @@
+package org.pgregent.core.rules;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.DrainMemory;
+import org.pgregent.core.decide.Memory;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.ClientsView.Session;
+import org.pgregent.core.model.DrainKey;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Versioned;
+
+/**
+ * The rules that drain the primary's clients before a planned stop: new transactions wait, and running ones finish. The
+ * leader writes the /regent_drain key, and every agent then pauses its poolers and notifies the cooperating clients.
+ */
+final class Drain {
+
+    static final String REMEDY = ". Nothing was changed; try again, or use --no-drain to disconnect these clients";
+
+    private static final Duration SOON = Duration.ofMillis(20);
+
+    private static final int SESSIONS_NAMED = 10;
+
+    private Drain() {}
+
+    /**
+     * Returns the next step of the drain, or empty if PostgreSQL may be stopped now.
+     *
+     * @param next the state to keep while the drain is in progress
+     * @param onTimeout decides what happens if clients are still in the way, given a description of them
+     */
+    static Optional<Decision> awaitClients(
+            Situation s, String operation, Memory next, Function<String, Optional<Decision>> onTimeout) {
+        Duration timeout = s.node().clients().drainTimeout();
+        Optional<Long> started = s.memory().drain().startedNanos();
+        boolean needed = started.isPresent()
+                || !undrainedPoolers(s, Optional.empty()).isEmpty()
+                || s.node().clients().sessions().stream().anyMatch(Session::cooperates);
+        if (!s.iLead() || !s.postgres().runsAsPrimary() || timeout.isZero() || !needed) {
+            return Optional.empty();
+        }
+        long now = s.now().monotonicNanos();
+        Duration waited = s.now().since(started.orElse(now));
+        // A key that was there before this drain began belongs to an earlier one.
+        Optional<String> key = s.memory()
+                .drain()
+                .seen()
+                .filter(seen -> started.isPresent() && seen.sinceNanos() - started.get() > 0 && seen.holds())
+                .map(DrainMemory.Seen::version);
+        List<String> obstacles =
+                key.isPresent() ? obstacles(s, key, waited) : List.of("the DCS did not record the drain");
+        if (obstacles.isEmpty()) {
+            return Optional.empty();
+        }
+        if (waited.compareTo(timeout) >= 0) {
+            return onTimeout.apply("clients did not drain within regent.drain_timeout (%d ms): %s"
+                    .formatted(timeout.toMillis(), String.join(", ", obstacles)));
+        }
+        return key.isPresent()
+                ? s.thenSoon(operation + ": waiting for running transactions to finish", next, SOON)
+                : s.then(
+                        new Action.WriteDrain(
+                                new DrainKey(s.me().value(), timeout),
+                                s.cluster().drain().map(Versioned::version)),
+                        operation + ": asking poolers and clients to hold new transactions",
+                        next.with(next.drain().startedAt(now)));
+    }
+
+    /** Which sessions belong to a pooler is unknown here, so every transaction that outlasted the drain is named. */
+    private static List<String> obstacles(Situation s, Optional<String> key, Duration waited) {
+        List<NodeName> poolers = undrainedPoolers(s, key);
+        Stream<String> sessions = s.node().clients().sessions().stream()
+                .filter(session -> session.cooperates()
+                        || !poolers.isEmpty()
+                                && session.transactionAge()
+                                        .filter(age -> age.multipliedBy(2).compareTo(waited) > 0)
+                                        .isPresent())
+                .limit(SESSIONS_NAMED)
+                .map(Session::description);
+        return Stream.concat(sessions, poolers.stream().map(name -> "a pooler of " + name + " has not paused"))
+                .toList();
+    }
+
+    /** Returns the members with a pooler that has not drained for this key; without a key, all members with poolers. */
+    private static List<NodeName> undrainedPoolers(Situation s, Optional<String> key) {
+        Stream<NodeName> own = s.node().clients().poolers().stream()
+                .filter(poolers -> key.isEmpty() || !poolers.drainedFor().equals(key))
+                .map(poolers -> s.me());
+        Stream<NodeName> others = s.cluster().members().stream()
+                .filter(m -> !m.name().equals(s.me()) && m.hasPoolers())
+                .filter(m -> key.isEmpty() || !m.poolersDrainedFor(key.get()))
+                .map(MemberView::name);
+        return Stream.concat(own, others).toList();
+    }
+
+    /** Deletes the key as soon as the leader accepts clients and no longer intends to stop. */
+    static Optional<Decision> finish(Situation s) {
+        boolean serves = s.iLead()
+                && (s.isInLeadersRole()
+                        || s.postgres().rejectsAgent() && s.postgres().runsAsPrimary())
+                && !s.postgres().sync().clientsHeld()
+                && s.memory().drain().startedNanos().isEmpty();
+        return s.cluster()
+                .drain()
+                .filter(key -> serves)
+                .flatMap(key -> s.then(new Action.DeleteDrain(key.version()), "the drain is over: resuming clients"));
+    }
+
+    /** Delays the agent's exit until its poolers lead to the next primary, because no other agent may reach them. */
+    static Optional<Decision> awaitResume(Situation s) {
+        boolean mayGetPrimary = s.anotherLeads()
+                || s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning());
+        return s.node()
+                .clients()
+                .poolers()
+                .filter(poolers -> poolers.paused() && mayGetPrimary)
+                .flatMap(poolers -> s.waitBecause(
+                        "agent shutdown: waiting for the next primary, to resume the poolers", Duration.ofMillis(200)));
+    }
+}

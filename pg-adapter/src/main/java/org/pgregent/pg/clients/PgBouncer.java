@@ -1,0 +1,389 @@
+package org.pgregent.pg.clients;
+
+import java.io.IOException;
+import java.net.SocketException;
+import java.net.SocketTimeoutException;
+import java.net.UnknownHostException;
+import java.nio.file.Files;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.ForkJoinPool;
+import org.pgregent.core.model.ClientsView;
+import org.pgregent.core.model.PoolerPlan;
+import org.pgregent.core.model.Upstream;
+import org.pgregent.pg.config.Connections;
+import org.pgregent.pg.config.LocalSql;
+import org.pgregent.pg.config.PoolerConfig;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.Deadline;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Brings one PgBouncer to the state of the latest {@link PoolerPlan}. Each pooler has its own thread, so that a slow
+ * one delays neither the HA loop nor the others. Several agents may manage the same pooler.
+ */
+final class PgBouncer implements AutoCloseable {
+
+    private static final Logger LOG = LoggerFactory.getLogger(PgBouncer.class);
+
+    private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(1);
+
+    /** How long the pooler waits for a successful test login. After that, its clients are better off with an error. */
+    private static final Duration TEST_LOGINS_MAX = Duration.ofSeconds(10);
+
+    /** A load balancer may alternate between the old and the new primary until its health checks have caught up. */
+    private static final int TEST_LOGINS_IN_A_ROW = 8;
+
+    private static final int RESUMES_BEFORE_EXIT = 4;
+
+    private static final long POLL_MILLIS = 20;
+    private static final long RETRY_MILLIS = 1000;
+
+    private final PoolerConfig config;
+    private final Connections connections;
+    private final Runnable waker;
+    private final Thread thread = new Thread(this::run, "pooler");
+
+    private Optional<PoolerPlan> wanted = Optional.empty();
+    private boolean closed;
+
+    /** The connection on which PAUSE is waiting. PAUSE does not return once it has been superseded, so it is aborted. */
+    private Optional<Connection> pausing = Optional.empty();
+
+    private volatile ClientsView.Poolers state = new ClientsView.Poolers(Optional.empty(), false);
+    private Optional<Upstream> directedTo = Optional.empty();
+    private Optional<PoolerPlan> tested = Optional.empty();
+    private int failedResumes;
+    private String lastWarning = "";
+
+    PgBouncer(PoolerConfig config, Connections connections, Runnable waker) {
+        this.config = config;
+        this.connections = connections;
+        this.waker = waker;
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    ClientsView.Poolers state() {
+        return state;
+    }
+
+    synchronized void apply(PoolerPlan plan) {
+        // While a drain lasts, other changes do not matter, and must not interrupt the wait for PAUSE.
+        boolean sameDrain = plan.drain().isPresent() && plan.drain().equals(wanted.flatMap(PoolerPlan::drain));
+        if (!sameDrain && !wanted.equals(Optional.of(plan))) {
+            wanted = Optional.of(plan);
+            interruptWork();
+        }
+    }
+
+    private synchronized void interruptWork() {
+        try {
+            if (pausing.isPresent()) {
+                // Closing a TLS socket can block, so do not do that on the caller's thread.
+                pausing.get().abort(ForkJoinPool.commonPool());
+            }
+        } catch (SQLException e) {
+            LOG.warn("Could not abort the wait for pooler {}: {}", config.console(), Connections.oneLine(e));
+        }
+        notifyAll();
+    }
+
+    private synchronized boolean isCurrent(Optional<PoolerPlan> plan) {
+        return !closed && wanted.equals(plan);
+    }
+
+    /** Waits until the plan is no longer the given one, or for the given time unless that is zero. */
+    private synchronized Optional<PoolerPlan> awaitChange(Optional<PoolerPlan> plan, long millis)
+            throws InterruptedException {
+        while (isCurrent(plan)) {
+            wait(millis);
+            if (millis > 0) {
+                break;
+            }
+        }
+        return wanted.filter(any -> !closed);
+    }
+
+    private void run() {
+        consoleProblem().ifPresent(this::warn);
+        try {
+            Optional<PoolerPlan> plan = awaitChange(Optional.empty(), 0);
+            while (plan.isPresent()) {
+                plan = awaitChange(plan, attempt(plan.get()) ? 0 : RETRY_MILLIS);
+            }
+            if (state.paused()) {
+                attempt(new PoolerPlan(Optional.empty(), Optional.empty(), false, List.of()));
+            }
+        } catch (InterruptedException e) {
+            LOG.warn("The thread of pooler {} was interrupted; the pooler is no longer managed", config.console());
+        }
+    }
+
+    /** Returns whether the pooler is now in the planned state. */
+    private boolean attempt(PoolerPlan plan) throws InterruptedException {
+        boolean draining = plan.drain().isPresent();
+        Optional<Upstream> newLeader =
+                plan.leader().filter(leader -> !draining && !plan.leader().equals(directedTo));
+        boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
+        if (untested && (state.paused() || newLeader.isPresent()) && !awaitLeader(plan)) {
+            return false;
+        }
+        tested = Optional.of(plan);
+        Optional<String> fileProblem = newLeader.map(this::writeFile).orElseGet(this::fileProblem);
+        fileProblem.ifPresent(this::warn);
+        // A pooler that could not follow the next leader must not confirm a drain.
+        if (draining && fileProblem.isPresent()) {
+            return false;
+        }
+        try (Connection console = console();
+                Statement statement = console.createStatement()) {
+            if (draining) {
+                pause(plan, console, statement);
+            } else {
+                resume(newLeader.filter(any -> fileProblem.isEmpty()), statement);
+            }
+        } catch (SQLException e) {
+            if (isCurrent(Optional.of(plan)) && fileProblem.isEmpty()) {
+                warn(failure(e));
+            }
+            if (!draining) {
+                // The agent's exit waits while the pooler is paused, so give up on that after a few attempts.
+                report(Optional.empty(), state.paused() && ++failedResumes < RESUMES_BEFORE_EXIT);
+            } else if (isUnreachable(e)) {
+                // A pooler that cannot be reached serves no clients, so it must not hold up a switchover.
+                report(plan.drain(), state.paused());
+            }
+            return false;
+        }
+        lastWarning = fileProblem.orElse("");
+        return fileProblem.isEmpty();
+    }
+
+    /** Returns the reason if the databases file cannot be written. */
+    private Optional<String> writeFile(Upstream leader) {
+        try {
+            if (config.databasesFile().isPresent()) {
+                DatabasesFile.pointTo(config.databasesFile().get(), leader);
+            }
+            return fileProblem();
+        } catch (IOException e) {
+            return fileProblem()
+                    .or(() -> Optional.of(
+                            "cannot write " + config.databasesFile().get() + ": " + DataDirectory.reason(e)));
+        }
+    }
+
+    private Optional<String> fileProblem() {
+        return config.databasesFile()
+                .filter(file -> !Files.isWritable(Files.exists(file) ? file : file.getParent()))
+                .map(file -> "cannot write the primary's address to " + file
+                        + ": create the file, and let the agent's user write to it");
+    }
+
+    private void pause(PoolerPlan plan, Connection console, Statement statement)
+            throws SQLException, InterruptedException {
+        synchronized (this) {
+            if (!isCurrent(Optional.of(plan))) {
+                return;
+            }
+            pausing = Optional.of(console);
+        }
+        try {
+            failedResumes = 0;
+            report(Optional.empty(), true);
+            console.setNetworkTimeout(Runnable::run, 0);
+            // PAUSE returns when the transactions have finished, but at once if another agent was first.
+            if (!execute(statement, "PAUSE", "already suspended/paused")) {
+                while (hasActiveServers(statement)) {
+                    Thread.sleep(POLL_MILLIS);
+                }
+            }
+            LOG.info("Paused pooler {}", config.console());
+            report(plan.drain(), true);
+        } finally {
+            synchronized (this) {
+                pausing = Optional.empty();
+            }
+        }
+    }
+
+    private static boolean hasActiveServers(Statement statement) throws SQLException {
+        try (ResultSet pool = statement.executeQuery("SHOW POOLS")) {
+            boolean active = false;
+            while (pool.next()) {
+                active |= !pool.getString("sv_active").equals("0");
+            }
+            return active;
+        }
+    }
+
+    /** Resumes the pooler even if it cannot be directed to a new leader, because a pause never expires. */
+    private void resume(Optional<Upstream> newLeader, Statement statement) throws SQLException {
+        try {
+            if (newLeader.isPresent()) {
+                if (config.databasesFile().isPresent()) {
+                    statement.execute("RELOAD");
+                }
+                if (directedTo.isPresent()) {
+                    statement.execute("RECONNECT");
+                    LOG.info(
+                            "Directed pooler {} to {}",
+                            config.console(),
+                            newLeader.get().name());
+                }
+                directedTo = newLeader;
+            }
+        } finally {
+            if (execute(statement, "RESUME", "not paused")) {
+                LOG.info("Resumed pooler {}", config.console());
+            }
+            report(Optional.empty(), false);
+        }
+    }
+
+    /** Returns false if the pooler answers with the given error, which means that it is in the wanted state already. */
+    private static boolean execute(Statement statement, String command, String needless) throws SQLException {
+        try {
+            statement.execute(command);
+            return true;
+        } catch (SQLException e) {
+            if (!String.valueOf(e.getMessage()).contains(needless)) {
+                throw e;
+            }
+            return false;
+        }
+    }
+
+    /**
+     * Waits until a login reaches the leader the way the pooler's would, because after one failed login PgBouncer
+     * answers with errors for server_login_retry. Returns false if the plan has changed meanwhile.
+     */
+    private boolean awaitLeader(PoolerPlan plan) throws InterruptedException {
+        long began = System.nanoTime();
+        int needed = config.target().isPresent() ? TEST_LOGINS_IN_A_ROW : 1;
+        for (int inARow = 0; inARow < needed; ) {
+            Optional<String> failure = testLogin(plan);
+            inARow = failure.isEmpty() ? inARow + 1 : 0;
+            if (failure.isPresent() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
+                warn("going on without a successful test login for pooler " + config.console() + ": " + failure.get());
+                return true;
+            }
+            if (failure.isPresent()
+                    && !awaitChange(Optional.of(plan), POLL_MILLIS).equals(Optional.of(plan))) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    private Optional<String> testLogin(PoolerPlan plan) {
+        Upstream leader = plan.leader().orElseThrow();
+        Upstream at = config.target()
+                .map(PoolerConfig.Server::address)
+                .map(target -> new Upstream(leader.name(), target.host(), target.port(), leader.database()))
+                .orElse(leader);
+        Optional<PoolerConfig.Server> ownLogin =
+                config.target().filter(target -> target.options().containsKey("user"));
+        Deadline deadline = Deadline.in(LOGIN_TIMEOUT);
+        try (Connection connection = ownLogin.isPresent()
+                        ? connections.to(ownLogin.get(), false, deadline)
+                        : connections.replication(at, deadline);
+                Statement statement = connection.createStatement()) {
+            boolean writable = "off".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+            return writable || plan.standbyCluster()
+                    ? Optional.empty()
+                    : Optional.of(at.host() + ":" + at.port() + " is read-only");
+        } catch (SQLException e) {
+            return Optional.of(at.host() + ":" + at.port() + ": " + Connections.oneLine(e));
+        }
+    }
+
+    /** Returns why a drain would not protect this pooler's clients, if there is a reason. */
+    Optional<String> problem() {
+        return fileProblem().or(this::consoleProblem).or(() -> wanted().filter(
+                        plan -> plan.leader().isPresent())
+                .flatMap(this::testLogin)
+                .map(why -> "the test login for pooler " + config.console() + " fails: " + why));
+    }
+
+    private synchronized Optional<PoolerPlan> wanted() {
+        return wanted;
+    }
+
+    private Optional<String> consoleProblem() {
+        try (Connection console = console();
+                Statement statement = console.createStatement();
+                ResultSet pool = statement.executeQuery("SHOW POOLS")) {
+            while (pool.next()) {
+                if (pool.getString("pool_mode").equals("session")
+                        && !pool.getString("database").equals("pgbouncer")) {
+                    return Optional.of(
+                            "pooler %s uses session pooling for database %s, and cannot pause while a client is connected: set pool_mode = transaction"
+                                    .formatted(config.console(), pool.getString("database")));
+                }
+            }
+            return Optional.empty();
+        } catch (SQLException e) {
+            return Optional.of(failure(e));
+        }
+    }
+
+    private Connection console() throws SQLException {
+        return connections.to(config.console(), true, Deadline.in(LOGIN_TIMEOUT));
+    }
+
+    /** Whether no connection could be made. A pooler that is slow or fails the TLS handshake may be serving clients. */
+    private static boolean isUnreachable(SQLException e) {
+        Throwable cause = e.getCause();
+        boolean connectTimedOut = cause instanceof SocketTimeoutException
+                && !String.valueOf(cause.getMessage()).startsWith("Read");
+        return "08001".equals(e.getSQLState())
+                && (cause instanceof SocketException || cause instanceof UnknownHostException || connectTimedOut);
+    }
+
+    private String failure(SQLException e) {
+        return "cannot use the console of pooler %s: %s%s"
+                .formatted(
+                        config.console(),
+                        Connections.oneLine(e),
+                        e.getCause() instanceof IOException
+                                ? ""
+                                : ". Check the password in regent.poolers, and admin_users in pgbouncer.ini");
+    }
+
+    private void warn(String text) {
+        if (!text.equals(lastWarning)) {
+            LOG.warn("{}{}", Character.toUpperCase(text.charAt(0)), text.substring(1));
+        }
+        lastWarning = text;
+    }
+
+    private void report(Optional<String> drainedFor, boolean paused) {
+        ClientsView.Poolers next = new ClientsView.Poolers(drainedFor, paused);
+        if (!next.equals(state)) {
+            state = next;
+            waker.run();
+        }
+    }
+
+    /** Resumes the pooler if this agent has paused it. */
+    @Override
+    public void close() {
+        synchronized (this) {
+            closed = true;
+            interruptWork();
+        }
+        try {
+            thread.join(LOGIN_TIMEOUT.multipliedBy(5).toMillis());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+}

@@ -1,0 +1,115 @@
+package org.pgregent.pg.clients;
+
+import java.sql.ResultSet;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.model.ClientsView;
+import org.pgregent.core.model.ClientsView.Session;
+import org.pgregent.core.model.PoolerPlan;
+import org.pgregent.core.port.Clients;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.Connections;
+import org.pgregent.pg.config.LocalSql;
+import org.pgregent.pg.config.PoolerConfig;
+import org.pgregent.pg.process.Deadline;
+
+/** The poolers of this node and the client sessions of its PostgreSQL. Thread-safe. */
+public final class PgClients implements Clients, AutoCloseable {
+
+    /** A client declares that it closes its session during a drain by taking the shared advisory lock (1919248229, 1). */
+    private static final String SESSIONS = """
+            SELECT pid, usename, extract(epoch FROM now() - backend_start) * 1000, extract(epoch FROM now() - xact_start) * 1000,
+                   pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND (classid, objid, objsubid) = (1919248229, 1, 2))
+            FROM pg_stat_activity
+            WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND application_name NOT LIKE 'Patroni%'
+            ORDER BY xact_start, backend_start""";
+
+    private final LocalSql sql;
+    private final Connections connections;
+    private final Runnable waker;
+    private Duration drainTimeout = Duration.ZERO;
+    private final Map<PoolerConfig, PgBouncer> poolers = new LinkedHashMap<>();
+
+    public PgClients(LocalSql sql, Connections connections, Runnable waker) {
+        this.sql = sql;
+        this.connections = connections;
+        this.waker = waker;
+    }
+
+    /** Applies the settings, at startup or after a reload. A pooler whose entry has not changed keeps its state. */
+    public void configure(PoolerConfig.Drain settings) {
+        List<PgBouncer> removed;
+        synchronized (this) {
+            drainTimeout = settings.timeout();
+            removed = poolers.keySet().stream()
+                    .filter(old -> !settings.poolers().contains(old))
+                    .map(poolers::get)
+                    .toList();
+            poolers.keySet().retainAll(settings.poolers());
+            settings.poolers()
+                    .forEach(config ->
+                            poolers.computeIfAbsent(config, added -> new PgBouncer(added, connections, waker)));
+        }
+        removed.forEach(PgBouncer::close);
+        waker.run();
+    }
+
+    private synchronized List<PgBouncer> all() {
+        return List.copyOf(poolers.values());
+    }
+
+    @Override
+    public synchronized Duration drainTimeout() {
+        return drainTimeout;
+    }
+
+    @Override
+    public Optional<ClientsView.Poolers> poolers() {
+        return all().stream()
+                .map(PgBouncer::state)
+                .reduce((a, b) -> new ClientsView.Poolers(
+                        a.drainedFor().filter(any -> a.drainedFor().equals(b.drainedFor())), a.paused() || b.paused()));
+    }
+
+    @Override
+    public void apply(PoolerPlan plan) {
+        all().forEach(pooler -> pooler.apply(plan));
+    }
+
+    /** Connects to each pooler, and returns a sentence for each reason why a drain would not protect its clients. */
+    public List<String> poolerProblems() {
+        return all().parallelStream()
+                .flatMap(pooler -> pooler.problem().stream())
+                .toList();
+    }
+
+    @Override
+    public List<Session> sessions(Duration timeout) throws PostgresException, InterruptedException {
+        return sql.run("listing the sessions", Deadline.in(timeout), statement -> {
+            List<Session> sessions = new ArrayList<>();
+            try (ResultSet row = statement.executeQuery(SESSIONS)) {
+                while (row.next()) {
+                    sessions.add(new Session(
+                            row.getInt(1),
+                            String.valueOf(row.getString(2)),
+                            Duration.ofMillis((long) row.getDouble(3)),
+                            row.getObject(4) == null
+                                    ? Optional.empty()
+                                    : Optional.of(Duration.ofMillis((long) row.getDouble(4))),
+                            row.getBoolean(5)));
+                }
+            }
+            return sessions;
+        });
+    }
+
+    /** Resumes the poolers that this agent has paused. */
+    @Override
+    public void close() {
+        all().forEach(PgBouncer::close);
+    }
+}
