@@ -155,7 +155,7 @@ final class ActionExecutor {
                             Expect.at(new Version(withdraw.seenVersion())),
                             c.budget().nextTimeout()));
         } else if (action instanceof Action.WriteConfig config) {
-            return writeAsLeader(layout.config(), layout.renderObject(c.config().document()), config.seenVersion(), c);
+            return writeAsLeader(layout.config(), layout.renderObject(configToWrite(c)), config.seenVersion(), c);
         } else if (action instanceof Action.RestartGuard restart) {
             return guard.restart(restart.leads());
         } else if (action instanceof Action.ArmGuard) {
@@ -303,6 +303,13 @@ final class ActionExecutor {
 
     private boolean writeStatus(byte[] content, Optional<String> seenVersion, Context c) throws DcsException {
         return writeAsLeader(layout.status(), content, seenVersion.filter(v -> !v.isEmpty()), c);
+    }
+
+    /** Never returns an empty document: that counts as a missing key, which the leader would write in every cycle. */
+    private static Map<String, Object> configToWrite(Context c) {
+        return c.config().document().isEmpty()
+                ? Map.of("ttl", c.settings().ttl().toSeconds())
+                : c.config().document();
     }
 
     private boolean writeAsLeader(String key, byte[] content, Optional<String> seenVersion, Context c)
