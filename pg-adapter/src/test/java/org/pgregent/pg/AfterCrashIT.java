@@ -7,6 +7,7 @@ import static org.pgregent.pg.PgFixture.LONG;
 import static org.pgregent.pg.PgFixture.await;
 import static org.pgregent.pg.PgFixture.signal;
 
+import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -138,6 +139,13 @@ class AfterCrashIT {
                 () -> next.view().wal().replayed().equals(old.view().wal().position()));
         old.postgres.stop(StopMode.IMMEDIATE, LONG);
         next.postgres.promote(new Timeline(timeline), LONG);
+        // A busy primary preallocates segments. Create many, so that the first one in the directory is probably empty.
+        for (int segment = 0x20; segment < 0x80; segment++) {
+            Path file = old.dataDir().resolve("pg_wal/%08X%016X".formatted(timeline - 1, segment));
+            try (RandomAccessFile empty = new RandomAccessFile(file.toFile(), "rw")) {
+                empty.setLength(16 << 20);
+            }
+        }
 
         assertThat(old.postgres.compareWith(NONE, next.upstream(), LONG)).isEqualTo(Divergence.NONE);
         next.createSlotFor(old);

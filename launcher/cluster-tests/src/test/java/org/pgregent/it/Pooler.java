@@ -1,5 +1,6 @@
 package org.pgregent.it;
 
+import java.util.stream.Collectors;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
@@ -166,7 +167,7 @@ public final class Pooler implements AutoCloseable {
             ClusterHarness.signal("ALRM", pgbench.pid());
             assertThat(pgbench.waitFor()).as(this::output).isZero();
         } catch (Exception | AssertionError e) {
-            e.addSuppressed(new IllegalStateException("pgbench printed: " + output()));
+            e.addSuppressed(new IllegalStateException("pgbench printed: " + output() + "PgBouncer logged: " + log().lines().filter(line -> !line.contains("pgbouncer/admin")).collect(Collectors.joining("\n"))));
             throw e;
         } finally {
             pgbench.destroyForcibly();
@@ -196,6 +197,7 @@ public final class Pooler implements AutoCloseable {
         ProcessBuilder builder = new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .redirectOutput(directory.resolve("pgbench.out").toFile());
+        builder.environment().put("PGDATABASE", "postgres");
         builder.environment().put("PGPASSWORD", harness.cluster().password());
         return builder.start();
     }

@@ -201,7 +201,7 @@ final class PgBouncer implements AutoCloseable {
             console.setNetworkTimeout(Runnable::run, 0);
             // PAUSE returns when the transactions have finished, but at once if another agent was first.
             if (!execute(statement, "PAUSE", "already suspended/paused")) {
-                while (hasActiveServers(statement)) {
+                while (hasServers(statement, "sv_active")) {
                     Thread.sleep(POLL_MILLIS);
                 }
             }
@@ -214,30 +214,28 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
-    private static boolean hasActiveServers(Statement statement) throws SQLException {
+    private static boolean hasServers(Statement statement, String column) throws SQLException {
         try (ResultSet pool = statement.executeQuery("SHOW POOLS")) {
-            boolean active = false;
+            boolean found = false;
             while (pool.next()) {
-                active |= !pool.getString("sv_active").equals("0");
+                found |= !pool.getString(column).equals("0");
             }
-            return active;
+            return found;
         }
     }
 
     /** Resumes the pooler even if it cannot be directed to a new leader, because a pause never expires. */
-    private void resume(Optional<Upstream> newLeader, Statement statement) throws SQLException {
+    private void resume(Optional<Upstream> newLeader, Statement statement) throws SQLException, InterruptedException {
         try {
             if (newLeader.isPresent()) {
                 if (config.databasesFile().isPresent()) {
                     statement.execute("RELOAD");
                 }
-                if (directedTo.isPresent()) {
-                    statement.execute("RECONNECT");
-                    LOG.info(
-                            "Directed pooler {} to {}",
-                            config.console(),
-                            newLeader.get().name());
+                // A drained pooler has no connections to the former primary.
+                if (directedTo.isPresent() && state.drainedFor().isEmpty()) {
+                    reconnect(statement);
                 }
+                LOG.info("Pooler {} is directed to {}", config.console(), newLeader.get().name());
                 directedTo = newLeader;
             }
         } finally {
@@ -246,6 +244,14 @@ final class PgBouncer implements AutoCloseable {
             }
             report(Optional.empty(), false);
         }
+    }
+
+    /** Waits briefly for logins in progress: RECONNECT would abort them, which PgBouncer counts as a failed login. */
+    private static void reconnect(Statement statement) throws SQLException, InterruptedException {
+        for (long waited = 0; waited < RETRY_MILLIS && hasServers(statement, "sv_login"); waited += POLL_MILLIS) {
+            Thread.sleep(POLL_MILLIS);
+        }
+        statement.execute("RECONNECT");
     }
 
     /** Returns false if the pooler answers with the given error, which means that it is in the wanted state already. */

@@ -1,5 +1,6 @@
 package org.pgregent.pg.config;
 
+import java.util.Arrays;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -9,6 +10,7 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
+import java.util.logging.LogRecord;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -53,6 +55,9 @@ public final class Connections {
             "sslnegotiation", "sslNegotiation");
 
     private static final Pattern LISTEN_OPTION = Pattern.compile("--(listen_addresses|port)=(\\S+)");
+
+    /** A field, because java.util.logging forgets the filter of a logger that is no longer referenced. */
+    private static final java.util.logging.Logger DRIVER_LOG = java.util.logging.Logger.getLogger("org.postgresql.jdbc.PgConnection");
 
     private volatile PgConfig config;
     private volatile Optional<Path> onlySocket = Optional.empty();
@@ -188,10 +193,16 @@ public final class Connections {
             properties.setProperty("preferQueryMode", "simple");
             properties.setProperty("replication", "database");
             properties.remove("assumeMinServerVersion");
+            DRIVER_LOG.setFilter(Connections::isNotAboutPoolerVersion);
         }
         at.socket().ifPresent(socket -> UnixSocketFactory.use(socket, properties));
         String host = at.socket().isPresent() ? "localhost" : at.host().replaceAll("[\\[\\]]", "");
         return open(List.of(new HostAndPort(host, at.port())), at.database(), properties);
+    }
+
+    /** pgjdbc takes PgBouncer's version for that of an ancient PostgreSQL, and warns at each login. */
+    private static boolean isNotAboutPoolerVersion(LogRecord line) {
+        return !Arrays.toString(line.getParameters()).contains("/bouncer");
     }
 
     private Properties replicationProperties(Credentials user, Deadline deadline) {

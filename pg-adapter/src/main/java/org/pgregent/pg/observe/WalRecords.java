@@ -1,5 +1,7 @@
 package org.pgregent.pg.observe;
 
+import java.util.Comparator;
+import java.util.stream.Stream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -51,7 +53,7 @@ public final class WalRecords {
     Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
         Commands.Result result =
-                dump(timeline, start, List.of("-n", "1"), line -> {}, deadline).orThrow();
+                dump(timeline, start, control, List.of("-n", "1"), line -> {}, deadline).orThrow();
         for (String line : result.lines()) {
             Matcher m = LENGTH.matcher(line);
             if (m.find()) {
@@ -67,9 +69,9 @@ public final class WalRecords {
     }
 
     /** Whether the timeline has more WAL after this position, which must be the end of a record. */
-    boolean continuesAfter(Timeline timeline, Lsn position, Deadline deadline)
+    boolean continuesAfter(Timeline timeline, Lsn position, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
-        return dump(timeline, position, List.of("-n", "1"), line -> {}, deadline)
+        return dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
                 .isSuccess();
     }
 
@@ -77,9 +79,7 @@ public final class WalRecords {
     byte[] read(Timeline timeline, Lsn start, Lsn end, ControlData.Listing control) throws PostgresException {
         long size = control.number("Bytes per WAL segment");
         long offset = start.bytes() % size;
-        Path file = dataDir.resolve("pg_wal")
-                .resolve("%08X%08X%08X"
-                        .formatted(timeline.number(), start.bytes() >>> 32, (start.bytes() & 0xFFFFFFFFL) / size));
+        Path file = dataDir.resolve("pg_wal").resolve(segmentName(timeline, start, size));
         try (InputStream in = Files.newInputStream(file)) {
             in.skipNBytes(offset);
             return in.readNBytes((int) Math.min(end.bytes() - start.bytes(), size - offset));
@@ -101,17 +101,17 @@ public final class WalRecords {
             return true;
         }
         // Try the first few records before scanning gigabytes of WAL: they usually list all running transactions.
-        return hasCompleteList(control.timeline(), redo, FIRST_RECORDS, deadline)
-                || hasCompleteList(control.timeline(), redo, Integer.MAX_VALUE, deadline)
+        return hasCompleteList(control.timeline(), redo, listing, FIRST_RECORDS, deadline)
+                || hasCompleteList(control.timeline(), redo, listing, Integer.MAX_VALUE, deadline)
                 || !control.latestTimeline().equals(control.timeline())
                         && hasCompleteList(
                                 control.latestTimeline(),
-                                control.minRecoveryEnd().orElse(redo),
+                                control.minRecoveryEnd().orElse(redo), listing,
                                 Integer.MAX_VALUE,
                                 deadline);
     }
 
-    private boolean hasCompleteList(Timeline timeline, Lsn start, int records, Deadline deadline)
+    private boolean hasCompleteList(Timeline timeline, Lsn start, ControlData.Listing control, int records, Deadline deadline)
             throws InterruptedException {
         AtomicBoolean found = new AtomicBoolean();
         Consumer<String> reader = line -> {
@@ -120,7 +120,7 @@ public final class WalRecords {
             }
         };
         try {
-            dump(timeline, start, List.of("-r", "Standby", "-n", Integer.toString(records)), reader, deadline);
+            dump(timeline, start, control, List.of("-r", "Standby", "-n", Integer.toString(records)), reader, deadline);
         } catch (PostgresException e) {
             LOG.warn(
                     "Assuming that crash recovery needs single-user mode, because the WAL cannot be read: {}",
@@ -134,7 +134,7 @@ public final class WalRecords {
      * because it varies with the version and the data after the last record.
      */
     private Commands.Result dump(
-            Timeline timeline, Lsn start, List<String> options, Consumer<String> onLine, Deadline deadline)
+            Timeline timeline, Lsn start, ControlData.Listing control, List<String> options, Consumer<String> onLine, Deadline deadline)
             throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(
                 programs.find("pg_waldump").toString(),
@@ -142,8 +142,27 @@ public final class WalRecords {
                 dataDir.resolve("pg_wal").toString()));
         command.addAll(List.of("-t", timeline.toString(), "-s", start.toString()));
         command.addAll(options);
+        command.addAll(segmentRange(timeline, start, control));
         Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline, onLine);
         return result.exitCode() == 1 ? result : result.orThrow();
+    }
+
+    /**
+     * Returns the names of the segment that contains this position and of the timeline's last segment. Without them,
+     * pg_waldump takes the segment size from an arbitrary file, and fails if that one is preallocated and still empty.
+     */
+    private List<String> segmentRange(Timeline timeline, Lsn start, ControlData.Listing control) throws PostgresException {
+        String first = segmentName(timeline, start, control.number("Bytes per WAL segment"));
+        String segments = "%08X[0-9A-F]{16}".formatted(timeline.number());
+        try (Stream<Path> files = Files.list(dataDir.resolve("pg_wal"))) {
+            return List.of(first, files.map(file -> file.getFileName().toString()).filter(name -> name.matches(segments)).max(Comparator.naturalOrder()).orElse(first));
+        } catch (IOException e) {
+            throw new PostgresException("cannot list the WAL segments: " + DataDirectory.reason(e), e);
+        }
+    }
+
+    private static String segmentName(Timeline timeline, Lsn position, long segmentSize) {
+        return "%08X%08X%08X".formatted(timeline.number(), position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
     }
 
     List<HistoryLine> history(Timeline timeline) {
