@@ -28,6 +28,7 @@
     <module>dcs-zookeeper</module>
     <module>clients/jdbc</module>
     <module>launcher/agent</module>
+    <module>clients/junit</module>
     <module>launcher/ctl</module>
     <module>launcher/bundle</module>
     <module>launcher/cluster-tests</module>

@@ -62,6 +62,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-junit</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>pgregent-pg-adapter</artifactId>
         <version>${project.version}</version>
       </dependency>

@@ -46,6 +46,10 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-jdbc</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>

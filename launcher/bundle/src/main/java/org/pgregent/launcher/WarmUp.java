@@ -26,7 +26,7 @@ import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.ConfigSource;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.process.Scratch;
+import org.pgregent.launcher.scratch.Scratch;
 import org.pgregent.launcher.run.Node;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -35,7 +35,7 @@ import org.pgregent.launcher.demo.AgentClient;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
-import org.pgregent.launcher.demo.LocalProcesses;
+import org.pgregent.launcher.scratch.LocalProcesses;
 import org.pgregent.launcher.demo.Waits;
 
 /**

@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
-import org.pgregent.launcher.demo.LocalProcesses;
+import org.pgregent.launcher.scratch.LocalProcesses;
 
 /**
  * Sends signals to the PostgreSQL or guard processes of a {@link LocalCluster} node. Signal names omit the SIG prefix.

@@ -235,7 +235,10 @@ final class PgBouncer implements AutoCloseable {
                 if (directedTo.isPresent() && state.drainedFor().isEmpty()) {
                     reconnect(statement);
                 }
-                LOG.info("Pooler {} is directed to {}", config.console(), newLeader.get().name());
+                LOG.info(
+                        "Pooler {} is directed to {}",
+                        config.console(),
+                        newLeader.get().name());
                 directedTo = newLeader;
             }
         } finally {

@@ -1,6 +1,5 @@
 package org.pgregent.pg.config;
 
-import java.util.Arrays;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -8,13 +7,14 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
-import java.util.logging.LogRecord;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Properties;
+import java.util.logging.LogRecord;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.HostAndPort;
@@ -57,7 +57,8 @@ public final class Connections {
     private static final Pattern LISTEN_OPTION = Pattern.compile("--(listen_addresses|port)=(\\S+)");
 
     /** A field, because java.util.logging forgets the filter of a logger that is no longer referenced. */
-    private static final java.util.logging.Logger DRIVER_LOG = java.util.logging.Logger.getLogger("org.postgresql.jdbc.PgConnection");
+    private static final java.util.logging.Logger DRIVER_LOG =
+            java.util.logging.Logger.getLogger("org.postgresql.jdbc.PgConnection");
 
     private volatile PgConfig config;
     private volatile Optional<Path> onlySocket = Optional.empty();

@@ -187,7 +187,12 @@ public final class TimelineCheck {
                 || records.history(mine.timeline()).stream()
                         .anyMatch(line -> !Timelines.switchPoint(history, line.timeline())
                                 .equals(Optional.of(line.switchPoint())))
-                || switchPoint.isPresent() && records.continuesAfter(mine.timeline(), switchPoint.get(), controlData.listing(deadline, Duration.ZERO), deadline)
+                || switchPoint.isPresent()
+                        && records.continuesAfter(
+                                mine.timeline(),
+                                switchPoint.get(),
+                                controlData.listing(deadline, Duration.ZERO),
+                                deadline)
                 || hasAnotherRecord(mine, leader, deadline);
     }
 

@@ -1,17 +1,17 @@
 package org.pgregent.pg.observe;
 
-import java.util.Comparator;
-import java.util.stream.Stream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
@@ -52,8 +52,8 @@ public final class WalRecords {
 
     Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
-        Commands.Result result =
-                dump(timeline, start, control, List.of("-n", "1"), line -> {}, deadline).orThrow();
+        Commands.Result result = dump(timeline, start, control, List.of("-n", "1"), line -> {}, deadline)
+                .orThrow();
         for (String line : result.lines()) {
             Matcher m = LENGTH.matcher(line);
             if (m.find()) {
@@ -106,12 +106,14 @@ public final class WalRecords {
                 || !control.latestTimeline().equals(control.timeline())
                         && hasCompleteList(
                                 control.latestTimeline(),
-                                control.minRecoveryEnd().orElse(redo), listing,
+                                control.minRecoveryEnd().orElse(redo),
+                                listing,
                                 Integer.MAX_VALUE,
                                 deadline);
     }
 
-    private boolean hasCompleteList(Timeline timeline, Lsn start, ControlData.Listing control, int records, Deadline deadline)
+    private boolean hasCompleteList(
+            Timeline timeline, Lsn start, ControlData.Listing control, int records, Deadline deadline)
             throws InterruptedException {
         AtomicBoolean found = new AtomicBoolean();
         Consumer<String> reader = line -> {
@@ -134,7 +136,12 @@ public final class WalRecords {
      * because it varies with the version and the data after the last record.
      */
     private Commands.Result dump(
-            Timeline timeline, Lsn start, ControlData.Listing control, List<String> options, Consumer<String> onLine, Deadline deadline)
+            Timeline timeline,
+            Lsn start,
+            ControlData.Listing control,
+            List<String> options,
+            Consumer<String> onLine,
+            Deadline deadline)
             throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(
                 programs.find("pg_waldump").toString(),
@@ -151,18 +158,25 @@ public final class WalRecords {
      * Returns the names of the segment that contains this position and of the timeline's last segment. Without them,
      * pg_waldump takes the segment size from an arbitrary file, and fails if that one is preallocated and still empty.
      */
-    private List<String> segmentRange(Timeline timeline, Lsn start, ControlData.Listing control) throws PostgresException {
+    private List<String> segmentRange(Timeline timeline, Lsn start, ControlData.Listing control)
+            throws PostgresException {
         String first = segmentName(timeline, start, control.number("Bytes per WAL segment"));
         String segments = "%08X[0-9A-F]{16}".formatted(timeline.number());
         try (Stream<Path> files = Files.list(dataDir.resolve("pg_wal"))) {
-            return List.of(first, files.map(file -> file.getFileName().toString()).filter(name -> name.matches(segments)).max(Comparator.naturalOrder()).orElse(first));
+            return List.of(
+                    first,
+                    files.map(file -> file.getFileName().toString())
+                            .filter(name -> name.matches(segments))
+                            .max(Comparator.naturalOrder())
+                            .orElse(first));
         } catch (IOException e) {
             throw new PostgresException("cannot list the WAL segments: " + DataDirectory.reason(e), e);
         }
     }
 
     private static String segmentName(Timeline timeline, Lsn position, long segmentSize) {
-        return "%08X%08X%08X".formatted(timeline.number(), position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
+        return "%08X%08X%08X"
+                .formatted(timeline.number(), position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
     }
 
     List<HistoryLine> history(Timeline timeline) {

@@ -7,7 +7,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
 import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.process.Scratch;
+import org.pgregent.launcher.scratch.Scratch;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -25,6 +25,11 @@ public final class DemoCommand implements Callable<Integer> {
             names = "--kill-primary",
             description = "Kill the primary, show the failover with timings, check that no row was lost, and exit.")
     private boolean killPrimary;
+
+    @Option(
+            names = "--switchover",
+            description = "Switch over five times while a client writes, show its errors and its longest wait, and exit.")
+    private boolean switchover;
 
     /** Unused in Java: the {@code bin/regent} script reads this option before it starts the JVM. */
     @Option(
@@ -54,8 +59,13 @@ public final class DemoCommand implements Callable<Integer> {
         try (cluster) {
             Demo demo = new Demo(cluster, out);
             demo.start();
+            if (switchover) {
+                new SwitchoverDemo(cluster, demo, out).run();
+            }
             if (killPrimary) {
                 new FailoverDemo(cluster, demo, out).run();
+            }
+            if (switchover || killPrimary) {
                 out.println();
                 out.println("Stopping and removing the cluster ...");
                 return 0;

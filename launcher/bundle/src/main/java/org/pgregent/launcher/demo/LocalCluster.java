@@ -20,7 +20,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.process.Scratch;
+import org.pgregent.launcher.scratch.LocalProcesses;
+import org.pgregent.launcher.scratch.Scratch;
 import org.pgregent.launcher.security.AsUser;
 
 /**
@@ -32,9 +33,6 @@ public final class LocalCluster implements AutoCloseable {
     public static final int PORTS_PER_NODE = 5;
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
-
-    /** The maximum number of attempts to kill leftover processes. High, because disk I/O can delay an exit. */
-    private static final int KILL_ATTEMPTS = 300;
 
     private final Path directory;
     private final Optional<AsUser> user;
@@ -234,11 +232,7 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     public void killPostgres(DemoNode node) {
-        LocalProcesses.postmaster(node.dataDir()).ifPresent(postmaster -> {
-            List<ProcessHandle> children = postmaster.descendants().toList();
-            postmaster.destroyForcibly();
-            children.forEach(ProcessHandle::destroyForcibly);
-        });
+        LocalProcesses.killPostgres(node.dataDir());
     }
 
     boolean isClosed() {
@@ -263,7 +257,7 @@ public final class LocalCluster implements AutoCloseable {
             interrupted = true;
         }
         try {
-            killRemainingProcesses();
+            LocalProcesses.killAll(directory, nodes.stream().map(DemoNode::dataDir).toList());
             Scratch.delete(directory);
         } catch (IOException e) {
             throw new UncheckedIOException("could not clean up " + directory + "; remove it manually", e);
@@ -271,42 +265,6 @@ public final class LocalCluster implements AutoCloseable {
             if (interrupted) {
                 Thread.currentThread().interrupt();
             }
-        }
-    }
-
-    /** Kills the remaining processes. Postmasters get SIGQUIT first, because SIGKILL would leak their shared memory. */
-    private void killRemainingProcesses() throws IOException {
-        for (DemoNode node : nodes) {
-            LocalProcesses.postmaster(node.dataDir()).ifPresent(postmaster -> {
-                try {
-                    LocalProcesses.signal("QUIT", postmaster.pid());
-                    postmaster.onExit().get(3, TimeUnit.SECONDS);
-                } catch (IOException | ExecutionException | TimeoutException e) {
-                    postmaster.destroyForcibly();
-                } catch (InterruptedException e) {
-                    Thread.currentThread().interrupt();
-                }
-            });
-        }
-        for (int round = 0; round < KILL_ATTEMPTS; round++) {
-            List<ProcessHandle> left = LocalProcesses.of(directory).stream()
-                    .filter(p -> LocalProcesses.isAlive(p.pid()))
-                    .toList();
-            if (left.isEmpty()) {
-                return;
-            }
-            left.forEach(ProcessHandle::destroyForcibly);
-            left.forEach(process -> awaitExit(process));
-        }
-    }
-
-    private static void awaitExit(ProcessHandle process) {
-        try {
-            process.onExit().get(200, TimeUnit.MILLISECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        } catch (ExecutionException | TimeoutException stillThere) {
-            return;
         }
     }
 

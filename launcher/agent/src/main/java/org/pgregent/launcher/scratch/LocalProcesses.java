@@ -1,4 +1,4 @@
-package org.pgregent.launcher.demo;
+package org.pgregent.launcher.scratch;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -8,13 +8,63 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /** Finds and signals the processes that use a given directory, such as a demo cluster's temporary one. */
 public final class LocalProcesses {
 
     private static final Path PROC = Path.of("/proc");
 
+    /** The maximum number of attempts to kill leftover processes. High, because disk I/O can delay an exit. */
+    private static final int KILL_ATTEMPTS = 300;
+
     private LocalProcesses() {}
+
+    /** Sends SIGKILL to the postmaster of this data directory and to its children. */
+    public static void killPostgres(Path dataDir) {
+        postmaster(dataDir).ifPresent(postmaster -> {
+            List<ProcessHandle> children = postmaster.descendants().toList();
+            postmaster.destroyForcibly();
+            children.forEach(ProcessHandle::destroyForcibly);
+        });
+    }
+
+    /** Kills the processes that use the directory. Postmasters get SIGQUIT first, because SIGKILL would leak their shared memory. */
+    public static void killAll(Path directory, List<Path> dataDirectories) throws IOException {
+        for (Path dataDir : dataDirectories) {
+            postmaster(dataDir).ifPresent(postmaster -> {
+                try {
+                    signal("QUIT", postmaster.pid());
+                    postmaster.onExit().get(3, TimeUnit.SECONDS);
+                } catch (IOException | ExecutionException | TimeoutException e) {
+                    postmaster.destroyForcibly();
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                }
+            });
+        }
+        for (int round = 0; round < KILL_ATTEMPTS; round++) {
+            List<ProcessHandle> left =
+                    of(directory).stream().filter(p -> isAlive(p.pid())).toList();
+            if (left.isEmpty()) {
+                return;
+            }
+            left.forEach(ProcessHandle::destroyForcibly);
+            left.forEach(process -> awaitExit(process));
+        }
+    }
+
+    private static void awaitExit(ProcessHandle process) {
+        try {
+            process.onExit().get(200, TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (ExecutionException | TimeoutException stillThere) {
+            return;
+        }
+    }
 
     /**
      * Returns the process in postmaster.pid if the data directory is its working directory or is on its command line.

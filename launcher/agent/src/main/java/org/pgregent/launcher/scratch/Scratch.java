@@ -1,4 +1,4 @@
-package org.pgregent.launcher.process;
+package org.pgregent.launcher.scratch;
 
 import java.io.IOException;
 import java.net.InetAddress;

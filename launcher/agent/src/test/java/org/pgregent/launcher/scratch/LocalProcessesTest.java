@@ -1,4 +1,4 @@
-package org.pgregent.launcher.demo;
+package org.pgregent.launcher.scratch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
