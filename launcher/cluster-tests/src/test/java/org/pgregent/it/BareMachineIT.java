@@ -25,9 +25,9 @@ class BareMachineIT {
 
     @Test
     void theDemoInstallsWhatItNeedsAndShowsAFailover() throws Exception {
-        Result result = onBareMachine("bin/regent", "demo", "--yes", "--kill-primary");
+        Result result = onBareMachine("bin/regent", "demo", "--yes", "--switchover", "--kill-primary");
         assertThat(result.code()).as(result.text()).isZero();
-        assertThat(result.text()).contains("The row written before the failover is present on", "follows");
+        assertThat(result.text()).contains("The row written before the failover is present on", "follows", " rows, 0 errors");
     }
 
     /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */
