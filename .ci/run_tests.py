@@ -34,7 +34,7 @@ SLOWEST = ["LogicalSlotsIT", "TwoSitesIT",
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 
 # These classes build the whole project from scratch.
-BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT")
+BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0

@@ -1,0 +1,46 @@
+package org.pgregent.example.spring;
+
+import com.zaxxer.hikari.HikariDataSource;
+import java.time.Duration;
+import org.pgregent.PgRegent;
+import org.pgregent.PgRegentException;
+import org.pgregent.jdbc.RegentDataSource;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.Environment;
+
+/** An application that manages one PostgreSQL server of a cluster and writes to whichever server is the primary. */
+@SpringBootApplication
+public class App {
+
+    public static void main(String[] arguments) {
+        SpringApplication.run(App.class, arguments);
+    }
+
+    /** Starts the agent with the properties below {@code pgregent}. Spring closes it after the connection pool. */
+    @Bean
+    PgRegent agent(Environment environment) throws PgRegentException, InterruptedException {
+        return PgRegent.from(Binder.get(environment)
+                        .bind("pgregent", Bindable.mapOf(String.class, Object.class))
+                        .get())
+                // The agent has logged the reason. Exit, so that the service manager restarts the application.
+                .onFailure(failure -> System.exit(1))
+                .start();
+    }
+
+    /** Waits for a primary, because Spring runs {@code schema.sql} as soon as this bean exists. */
+    @Bean
+    HikariDataSource dataSource(PgRegent agent, @Value("${password}") String password) throws InterruptedException {
+        agent.cluster().awaitPrimary(Duration.ofMinutes(5));
+        HikariDataSource pool = new HikariDataSource();
+        pool.setDataSource(RegentDataSource.primary(agent.cluster())
+                .database("postgres")
+                .credentials("postgres", password)
+                .build());
+        return pool;
+    }
+}
