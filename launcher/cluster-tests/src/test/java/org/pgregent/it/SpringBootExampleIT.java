@@ -184,7 +184,7 @@ class SpringBootExampleIT {
     }
 
     private static String requestWithoutHostHeader(Instance instance) throws IOException {
-        try (Socket socket = new Socket(InetAddress.getByName(HOST), instance.restPort())) {
+        try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), instance.restPort())) {
             socket.getOutputStream().write("GET /liveness HTTP/1.1\r\nConnection: close\r\n\r\n".getBytes(US_ASCII));
             return new String(socket.getInputStream().readAllBytes(), US_ASCII);
         }
