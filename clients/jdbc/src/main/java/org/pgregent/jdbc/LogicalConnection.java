@@ -235,7 +235,7 @@ final class LogicalConnection {
             return work.run(current);
         } catch (SQLException e) {
             boolean lost = current.isClosed() || String.valueOf(e.getSQLState()).startsWith("57P0");
-            if (!lost || closed || !current.equals(session)) {
+            if (!lost || !current.equals(session)) {
                 throw e;
             }
             discard(current, e);
