@@ -4,6 +4,7 @@ import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Membership;
 import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
@@ -36,9 +37,16 @@ final class MembershipRecord {
         return new Membership(here ? id : Optional.empty(), here ? Optional.empty() : id, postgres.isCopied());
     }
 
-    /** Writes the record once the local system identifier matches the one in the DCS. A failure is only logged. */
+    /**
+     * Writes the record once the local system identifier matches the one in the DCS. A node without data records the
+     * cluster that it is about to clone, so that it does not bootstrap another one at once after a loss of the DCS. A
+     * failure is only logged.
+     */
     void update(ClusterView cluster, NodeView node) {
         Optional<SystemId> id = node.postgres().systemId();
+        if (node.postgres().dataDir() == DataDir.EMPTY && node.membership().equals(Membership.NONE)) {
+            id = cluster.systemId();
+        }
         // Write no record if this node's files were copied from another machine and the leader key has this node's name
         // but another lease: this machine may be a clone of the real leader.
         boolean duplicateNameLeads = cluster.leader()

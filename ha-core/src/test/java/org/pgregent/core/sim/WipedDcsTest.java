@@ -42,6 +42,30 @@ class WipedDcsTest {
     }
 
     /**
+     * All machines lose power before the first base backup has finished, and the DCS loses its data. The empty nodes
+     * boot first, and must wait for the node that has the data.
+     */
+    @Test
+    void nodesThatWereNeverClonedRememberTheCluster() {
+        cluster.begin();
+        while (cluster.primary().isEmpty()) {
+            runFor(1);
+        }
+        SimNode withData = cluster.primary().orElseThrow();
+        cluster.nodes().forEach(SimNode::crashMachine);
+        cluster.dcs().wipe();
+        cluster.ledger().dcsWiped();
+
+        cluster.nodes().stream().filter(node -> node != withData).forEach(SimNode::startAgent);
+        runFor(20);
+
+        assertThat(cluster.nodes())
+                .filteredOn(node -> node != withData)
+                .allMatch(node ->
+                        node.reports("waiting") && node.postgres().systemId.isEmpty());
+    }
+
+    /**
      * After the DCS lost its data, the old primary is promoted again and creates a second, different timeline 2. A
      * standby that followed the original timeline 2 must report the conflict and keep its data until an operator
      * reinitializes it. Regression test for seeds 1005382 and 1007043.
