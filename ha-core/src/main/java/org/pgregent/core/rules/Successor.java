@@ -155,8 +155,14 @@ final class Successor {
                 : Optional.empty();
     }
 
+    /**
+     * Returns a candidate that has all WAL and is still running. A response can be seconds old if the query had to wait
+     * for another member, so the member key is checked too.
+     */
     static Optional<NodeName> firstWithAllWal(Situation s, List<NodeName> candidates, Control control) {
         return candidates.stream()
+                .filter(name ->
+                        s.cluster().member(name).filter(MemberView::isRunning).isPresent())
                 .map(name -> answer(s, name))
                 .filter(a -> hasAllWal(a, control))
                 .map(PeerAnswer::name)
