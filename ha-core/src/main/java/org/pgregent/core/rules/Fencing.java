@@ -184,6 +184,10 @@ final class Fencing {
     static Optional<Decision> guardLost(Situation s) {
         boolean leads = s.needsGuard()
                 && (s.iLead() || s.iLedBeforeTheOutage() || s.failsafe().right().exists());
+        if (LeaderKey.isExiting(s)) {
+            // Nothing is left to guard, and the shutdown rule releases the key only if a member has all WAL.
+            return Optional.empty();
+        }
         if (leads && s.node().guard().watchdogFailed()) {
             return RequiredWatchdog.stepDown(s);
         }

@@ -113,7 +113,7 @@ final class LeaderKey {
      * Returns whether the agent is exiting and PostgreSQL has stopped. The lease is then no longer renewed, because
      * that would only delay the next leader.
      */
-    private static boolean isExiting(Situation s) {
+    static boolean isExiting(Situation s) {
         return s.node().shutdownRequested() && s.postgres().isStopped() && !s.busy();
     }
 
