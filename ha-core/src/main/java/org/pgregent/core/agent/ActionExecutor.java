@@ -112,7 +112,7 @@ final class ActionExecutor {
             // Send the guard the new lease's deadline, or it would kill PostgreSQL when the old lease expires.
             return acquire(Expect.at(new Version(take.seenVersion())), c) && (!guard.isArmed() || guard.arm());
         } else if (action instanceof Action.ReplaceLease) {
-            return lease.replace(c.settings(), c.budget().forRenewal());
+            return lease.replace(c.settings(), c.budget()::forRenewal);
         } else if (action instanceof Action.ReleaseLeadership release) {
             return release(release.optime(), c);
         } else if (action instanceof Action.ReleaseAtPosition handOver) {
@@ -204,7 +204,7 @@ final class ActionExecutor {
     }
 
     private boolean keepLeadership(Action.KeepLeadership keep, Context c) throws DcsException {
-        if (!lease.renewedInThisCycle() && !lease.renew(c.settings(), c.budget().forRenewal())) {
+        if (!lease.renewedInThisCycle() && !lease.renew(c.settings(), c.budget()::forRenewal)) {
             LOG.warn(
                     "Could not renew the DCS lease; retrying: {}",
                     lease.view().error().orElse("it has expired"));

@@ -250,8 +250,7 @@ public final class Agent implements AutoCloseable {
         boolean leading = holdsLeaderKey();
         boolean renewed = memory.leader().letsLeaseExpire()
                 ? lease.letExpire(budget.forRenewal())
-                : lease.renewIfDue(
-                        settings, leading || lastSeenWritable, budget.isRenewalUrgent(), budget.forRenewal());
+                : lease.renewIfDue(settings, leading || lastSeenWritable, budget.isRenewalUrgent(), budget::forRenewal);
         if (renewed && leading && guard.isArmed()) {
             guard.arm();
         }

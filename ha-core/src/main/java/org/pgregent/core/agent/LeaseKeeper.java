@@ -2,6 +2,7 @@ package org.pgregent.core.agent;
 
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
@@ -89,7 +90,7 @@ final class LeaseKeeper {
      * Renews the lease if that is due or {@code urgent}, and returns true on success. If ttl has changed, requests a
      * new lease instead, unless {@code keep} is set because this node holds the leader key or may accept writes.
      */
-    boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Duration timeout) {
+    boolean renewIfDue(Settings settings, boolean keep, boolean urgent, Supplier<Duration> timeout) {
         renewedInThisCycle = false;
         if (lossUnseen) {
             lossUnseen = false;
@@ -135,27 +136,30 @@ final class LeaseKeeper {
         return false;
     }
 
-    /** Renews the lease, or obtains one if there is none. Returns true if the DCS confirmed it. */
-    boolean renew(Settings settings, Duration timeout) {
-        if (timeout.isZero()) {
+    /**
+     * Renews the lease, or obtains one if there is none. Returns true if the DCS confirmed it. A new lease takes up to
+     * three requests, and each gets its own timeout, so that together they cannot outlast the HA cycle.
+     */
+    boolean renew(Settings settings, Supplier<Duration> timeout) {
+        if (timeout.get().isZero()) {
             return recordFailure("no time was left in this HA cycle to renew the lease");
         }
         long t0 = clock.monotonicNanos();
         try {
             if (lease.isEmpty()) {
                 if (abandoned.isPresent()) {
-                    dcs.revoke(abandoned.get(), timeout);
+                    dcs.revoke(abandoned.get(), timeout.get());
                     abandoned = Optional.empty();
                 }
                 if (unconfirmed.isEmpty()) {
-                    unconfirmed = Optional.of(dcs.grant(wantedTtl(settings), timeout));
+                    unconfirmed = Optional.of(dcs.grant(wantedTtl(settings), timeout.get()));
                 }
                 // Record the ttl actually granted: the DCS may have returned the previous agent's lease, with its old
                 // ttl.
                 requestedTtl = unconfirmed.get().ttl();
                 return confirmByRenewal(unconfirmed.get(), timeout);
             }
-            if (dcs.renew(lease.get(), timeout)) {
+            if (dcs.renew(lease.get(), timeout.get())) {
                 view = new LeaseView(view.id(), view.times(), Optional.of(t0), false, Optional.empty());
                 renewedInThisCycle = true;
                 return true;
@@ -188,11 +192,11 @@ final class LeaseKeeper {
     }
 
     /** Switches to a new lease with the configured ttl if the DCS grants one. The old one expires with its keys. */
-    boolean replace(Settings settings, Duration timeout) {
+    boolean replace(Settings settings, Supplier<Duration> timeout) {
         Duration wanted = wantedTtl(settings);
         try {
             replaceNotBefore = Optional.of(clock.monotonicNanos() + workingTtl.toNanos());
-            unconfirmed = Optional.of(dcs.grant(wanted, timeout));
+            unconfirmed = Optional.of(dcs.grant(wanted, timeout.get()));
             replaceNotBefore = Optional.empty();
             lease = Optional.empty();
             view = LeaseView.NONE;
@@ -208,9 +212,9 @@ final class LeaseKeeper {
     }
 
     /** Renews a granted lease before use: it may be the previous agent's lease, whose remaining time is unknown. */
-    private boolean confirmByRenewal(Lease granted, Duration timeout) throws DcsException {
+    private boolean confirmByRenewal(Lease granted, Supplier<Duration> timeout) throws DcsException {
         long t0 = clock.monotonicNanos();
-        boolean alive = dcs.renew(granted, timeout);
+        boolean alive = dcs.renew(granted, timeout.get());
         unconfirmed = Optional.empty();
         if (!alive) {
             return recordFailure("the DCS granted lease " + granted.id() + ", but it was gone at the first renewal");

@@ -54,7 +54,7 @@ class LeaseKeeperTest {
     }
 
     private boolean runCycle() {
-        return keeper.renewIfDue(settings, false, false, Duration.ofSeconds(3));
+        return keeper.renewIfDue(settings, false, false, () -> Duration.ofSeconds(3));
     }
 
     private void advanceSeconds(int seconds) {
@@ -119,10 +119,10 @@ class LeaseKeeperTest {
         runCycle();
         Optional<String> first = keeper.view().id();
 
-        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().id()).isEqualTo(first);
 
-        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(first);
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(59));
     }
@@ -133,12 +133,12 @@ class LeaseKeeperTest {
         Optional<String> first = keeper.view().id();
         keeper.abandon();
         revocationsGetLost = true;
-        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3)))
                 .isFalse();
         assertThat(keeper.view().isHeld()).isFalse();
 
         revocationsGetLost = false;
-        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().id()).isPresent().isNotEqualTo(first);
     }
@@ -152,14 +152,14 @@ class LeaseKeeperTest {
         Lease old = dcs.grant(Duration.ofSeconds(30));
         previousLease = Optional.of(old);
 
-        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().id()).contains(old.id());
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
 
-        keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), true, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().id()).contains(old.id());
 
-        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(59));
     }
 
@@ -174,12 +174,12 @@ class LeaseKeeperTest {
         previousLease = Optional.of(old);
         renewalsGetLost = true;
 
-        assertThat(keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), true, false, () -> Duration.ofSeconds(3)))
                 .isFalse();
         assertThat(keeper.view().isHeld()).isFalse();
 
         renewalsGetLost = false;
-        assertThat(keeper.renewIfDue(settings(60), true, false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), true, false, () -> Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().id()).contains(old.id());
     }
@@ -208,21 +208,21 @@ class LeaseKeeperTest {
 
         for (int i = 0; i < 6; i++) {
             advanceSeconds(10);
-            assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
+            assertThat(keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3)))
                     .isTrue();
             assertThat(keeper.view().id()).isEqualTo(taken);
         }
 
         // A lost lease is replaced by a lease with the last accepted ttl.
         keeper.abandon();
-        keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().error()).contains("no longer than PT40S");
-        assertThat(keeper.renewIfDue(settings(60), false, false, Duration.ofSeconds(3)))
+        assertThat(keeper.renewIfDue(settings(60), false, false, () -> Duration.ofSeconds(3)))
                 .isTrue();
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(29));
 
         advanceSeconds(10);
-        keeper.renewIfDue(settings(35), false, false, Duration.ofSeconds(3));
+        keeper.renewIfDue(settings(35), false, false, () -> Duration.ofSeconds(3));
         assertThat(keeper.view().times().orElseThrow().safeTtl()).isEqualTo(Duration.ofSeconds(34));
     }
 

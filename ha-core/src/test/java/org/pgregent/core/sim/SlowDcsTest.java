@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Tests a cluster whose DCS answers every request slowly for over ten minutes. Renewing a lease takes two round trips
@@ -32,6 +33,31 @@ class SlowDcsTest {
                 cluster.scheduler().runUntil(780 * SECOND);
 
                 assertThat(cluster.primary()).contains(primary);
+                assertThat(cluster.healthProblem()).isEmpty();
+            } finally {
+                cluster.scheduler().close();
+            }
+        }
+    }
+
+    /**
+     * The primary needs a new lease, which takes three round trips. If they do not fit into the time that is left, the
+     * agent must stop PostgreSQL before the guard does; the simulator fails the test otherwise.
+     */
+    @ParameterizedTest
+    @ValueSource(ints = {2800, 3400, 4000})
+    void theDcsLosesItsData(int roundTripMillis) {
+        for (int delay = 0; delay < 12; delay += 2) {
+            SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 5, 10, 0), RealAgent::new, Mutant.NONE, true);
+            try {
+                cluster.begin();
+                cluster.scheduler().runUntil(60 * SECOND);
+                cluster.faults().slowDcs(roundTripMillis * MILLI, 150 * SECOND);
+                cluster.scheduler().runUntil((70 + delay) * SECOND);
+                cluster.faults().mistakes().wipeDcs();
+
+                cluster.scheduler().runUntil(270 * SECOND);
+
                 assertThat(cluster.healthProblem()).isEmpty();
             } finally {
                 cluster.scheduler().close();

@@ -59,7 +59,7 @@ class LostRaceTest {
         Clock clock = new BootClock();
         Runnable waker = () -> {};
         LeaseKeeper lease = new LeaseKeeper(dcs, clock);
-        lease.renewIfDue(settings, false, false, CALL);
+        lease.renewIfDue(settings, false, false, () -> CALL);
         LocalNode local = new LocalNode(
                 "main",
                 new NodeName("n1"),
