@@ -274,9 +274,9 @@ final class FailoverRequests {
 
     /**
      * Called when a node acquires the leader key. Reports a violation if the /failover key names another candidate that
-     * was available the whole time.
+     * was available the whole time. The node is judged by what it could know at {@code sentAt}, when it sent the write.
      */
-    void taken(SimNode node) {
+    void taken(SimNode node, long sentAt) {
         requestedLeader = Optional.of(node).filter(this::named);
         Optional<String> candidate =
                 currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
@@ -287,10 +287,10 @@ final class FailoverRequests {
                 cluster.faults().lastNetworkChange() < cluster.scheduler().now() - SETTLED;
         // Do not check an agent that was frozen until recently, because it may act on a decision that it made before
         // the freeze.
-        boolean notRecentlyFrozen = node.upNanos() > SETTLED;
+        boolean notRecentlyFrozen = node.upNanos() - (cluster.scheduler().now() - sentAt) > SETTLED;
         if (!inTime
                 || !notRecentlyFrozen
-                || !settled()
+                || sentAt - changedAt <= SETTLED
                 || !quiet
                 || candidate.isEmpty()
                 || candidate.get().equals(node.name())) {

@@ -385,7 +385,7 @@ final class Ledger {
             if (write.value().isEmpty()) {
                 cluster.failoverRequests().released(writer);
             } else if (!holder) {
-                cluster.failoverRequests().taken(writer);
+                cluster.failoverRequests().taken(writer, write.sentAt());
             }
         }
         if (write.key().equals("initialize")) {

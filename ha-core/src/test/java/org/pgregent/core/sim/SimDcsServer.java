@@ -33,13 +33,14 @@ final class SimDcsServer {
             Optional<String> value,
             Optional<String> holder,
             Optional<String> holderWhenSent,
+            long sentAt,
             boolean guarded) {}
 
-    /** The sender of a write, and the node that held the leader key at that moment. */
-    record Sender(String name, Optional<String> holderWhenSent) {}
+    /** The sender of a write, the node that held the leader key when it was sent, and that time. */
+    record Sender(String name, Optional<String> holderWhenSent, long sentAt) {}
 
     Sender sender(String name) {
-        return new Sender(name, holder().map(Holder::node));
+        return new Sender(name, holder().map(Holder::node), scheduler.now());
     }
 
     /** The node that holds the leader key, and its lease. */
@@ -217,6 +218,7 @@ final class SimDcsServer {
                     value.map(v -> new String(v, java.nio.charset.StandardCharsets.UTF_8)),
                     holderBefore,
                     writer.holderWhenSent(),
+                    writer.sentAt(),
                     !(expect instanceof Expect.Anything)));
             leaderLeaseExpired &= !key.equals(leaderKey());
         }

@@ -2,10 +2,16 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.WriteResult;
 
 /**
  * Tests situations in which the requested candidate or the most advanced standby correctly does not become the leader.
@@ -66,6 +72,36 @@ class SkippedCandidateTest {
         runUntil(() -> cluster.primary().isPresent());
 
         assertThat(cluster.primary()).contains(winner);
+    }
+
+    /**
+     * The operator names another candidate while the DCS holds back the first candidate's write of the leader key. That
+     * write cannot be withdrawn, so the second candidate takes over afterwards.
+     */
+    @Test
+    void aCandidateThatIsNamedTooLateTakesOverAfterwards() {
+        begin(Mutant.ports(
+                "request-changes-during-the-write",
+                "",
+                "",
+                (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingDcs(ports.dcs()) {
+                    @Override
+                    public WriteResult put(
+                            String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                            throws DcsException {
+                        if (node == winner && key.endsWith("/leader")) {
+                            cluster.failoverRequests().failOverTo(passedOver);
+                            cluster.dcs().beginElection(in(7));
+                        }
+                        return super.put(key, value, expect, lease, timeout);
+                    }
+                })));
+        cluster.failoverRequests().failOverTo(winner);
+
+        runUntil(() -> cluster.dcs().holder().isEmpty());
+        runUntil(() -> cluster.dcs().holder().isPresent());
+        assertThat(cluster.dcs().holder().orElseThrow().node()).isEqualTo(winner.name());
+        runUntil(() -> passedOver.postgres().acceptsWrites());
     }
 
     private void begin(Mutant world) {
