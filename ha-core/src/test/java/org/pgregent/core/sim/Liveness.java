@@ -134,6 +134,8 @@ final class Liveness {
                 // Skip a standby that accepts no connections until it gets a running-transactions snapshot, because
                 // that needs WAL from a primary. Do not skip a crashed former primary, which can write that WAL itself.
                 .filter(node -> !node.postgres().awaitsSnapshot() || node.postgres().startedAloneAfterCrash)
+                // Skip a node whose data directory is unreadable, because its PostgreSQL cannot become primary.
+                .filter(node -> !node.postgres().isUnreadable())
                 // Skip a node without data, because it cannot become leader and waits for a leader to clone from.
                 .filter(node -> node.postgres().dataDir == DataDir.PRESENT
                         || !cluster.ledger().hadLeader())
