@@ -109,12 +109,13 @@ final class RestartAsLeader {
     private static Optional<Decision> handleUnresponsive(Situation s) {
         boolean neverWrote = s.postgres().standbySignal() && !s.node().promotionRequested();
         if (neverWrote && unresponsiveFor(s).compareTo(s.settings().retryTimeout()) > 0) {
-            return Successor.ifSuccessorExists(
-                    s,
-                    () -> s.then(
-                            new Action.ReleaseLeadership(Optional.empty()),
-                            "released the leader key: PostgreSQL does not respond, and its promotion has not begun",
-                            giveUp(s)));
+            // No successor is needed: a stopped former primary becomes a candidate only after the key is released. A
+            // standby leader is different, because it does its work without a promotion.
+            Supplier<Optional<Decision>> release = () -> s.then(
+                    new Action.ReleaseLeadership(Optional.empty()),
+                    "released the leader key: PostgreSQL does not respond, and its promotion has not begun",
+                    giveUp(s));
+            return s.inStandbyCluster() ? Successor.ifSuccessorExists(s, release) : release.get();
         }
         return isUnresponsiveForLong(s)
                 ? Successor.ifSuccessorExists(
