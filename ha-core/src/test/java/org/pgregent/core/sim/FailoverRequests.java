@@ -170,11 +170,14 @@ final class FailoverRequests {
     /**
      * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
      * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
-     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss.
+     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. An
+     * expired request that is still in the /failover key is overwritten.
      */
     void failOverIfVotersCannotOpen() {
+        boolean expired = cluster.scheduler().now() - changedAt
+                > cluster.operator().longestTtl().toNanos();
         if (cluster.dcs().holder().isEmpty()
-                && currentRequest().isEmpty()
+                && (currentRequest().isEmpty() || expired)
                 && cluster.nodes().stream().anyMatch(node -> node.postgres().awaitsSnapshot())) {
             cluster.nodes().stream()
                     .filter(node -> node.reports("may lack acknowledged commits"))
