@@ -48,9 +48,15 @@ final class Housekeeping {
                 .map(Slot::name)
                 .toList();
         List<String> missing = s.postgres().isStreaming() ? s.memory().slots().missing() : List.of();
+        // With a slot on the source, PostgreSQL may synchronize a standby leader's slots again after each removal.
+        boolean leadsWithoutSlot = s.iLead()
+                && s.settings()
+                        .standbyCluster()
+                        .filter(source -> source.slotName().isEmpty())
+                        .isPresent();
         if (missing.isEmpty() && frozen.isEmpty()
                 || s.postgres().probe() != Probe.ANSWERED
-                || !s.leaderIsUp()
+                || !s.leaderIsUp() && !leadsWithoutSlot
                 || s.dueRequest().isPresent()
                 || s.backingOff(TaskKind.FETCH_SLOTS)) {
             return Optional.empty();
@@ -67,7 +73,8 @@ final class Housekeeping {
                         .formatted(frozen);
         return fetched
                 ? Restarts.beginUnrequested(s)
-                : s.leaderMember()
+                : s.cluster()
+                        .leaderMember()
                         .flatMap(MemberView::asUpstream)
                         .flatMap(leader -> s.start(
                                 new Action.FetchSlots(leader, frozen.isEmpty() ? missing : frozen),

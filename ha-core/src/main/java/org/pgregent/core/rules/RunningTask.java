@@ -36,7 +36,7 @@ final class RunningTask {
                     new Action.CancelTask(),
                     "another node is the leader: canceling crash recovery before it writes a checkpoint");
         }
-        if (task.kind() == TaskKind.FETCH_SLOTS && (s.nobodyLeads() || s.iLead())) {
+        if (task.kind() == TaskKind.FETCH_SLOTS && (s.nobodyLeads() || s.iLead() && !s.inStandbyCluster())) {
             return s.thenSleep(
                     new Action.CancelTask(),
                     "the primary is gone: canceling the copy of its logical slots",
