@@ -170,11 +170,14 @@ final class FailoverRequests {
     /**
      * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
      * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
-     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss.
+     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. An
+     * expired request that is still in the /failover key is overwritten.
      */
     void failOverIfVotersCannotOpen() {
+        boolean expired = cluster.scheduler().now() - changedAt
+                > cluster.operator().longestTtl().toNanos();
         if (cluster.dcs().holder().isEmpty()
-                && currentRequest().isEmpty()
+                && (currentRequest().isEmpty() || expired)
                 && cluster.nodes().stream().anyMatch(node -> node.postgres().awaitsSnapshot())) {
             cluster.nodes().stream()
                     .filter(node -> node.reports("may lack acknowledged commits"))
@@ -274,9 +277,9 @@ final class FailoverRequests {
 
     /**
      * Called when a node acquires the leader key. Reports a violation if the /failover key names another candidate that
-     * was available the whole time.
+     * was available the whole time. The node is judged by what it could know at {@code sentAt}, when it sent the write.
      */
-    void taken(SimNode node) {
+    void taken(SimNode node, long sentAt) {
         requestedLeader = Optional.of(node).filter(this::named);
         Optional<String> candidate =
                 currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
@@ -287,10 +290,10 @@ final class FailoverRequests {
                 cluster.faults().lastNetworkChange() < cluster.scheduler().now() - SETTLED;
         // Do not check an agent that was frozen until recently, because it may act on a decision that it made before
         // the freeze.
-        boolean notRecentlyFrozen = node.upNanos() > SETTLED;
+        boolean notRecentlyFrozen = node.upNanos() - (cluster.scheduler().now() - sentAt) > SETTLED;
         if (!inTime
                 || !notRecentlyFrozen
-                || !settled()
+                || sentAt - changedAt <= SETTLED
                 || !quiet
                 || candidate.isEmpty()
                 || candidate.get().equals(node.name())) {
