@@ -143,7 +143,8 @@ class JdbcIT {
             try {
                 return harness.cluster().node(cluster.switchover().name());
             } catch (ClusterException e) {
-                if (attempt == 3 || !e.getMessage().matches("(?s).*(no good candidates|not reachable|no member confirmed).*")) {
+                if (attempt == 3
+                        || !e.getMessage().matches("(?s).*(no good candidates|not reachable|no member confirmed).*")) {
                     throw e;
                 }
             }
@@ -158,8 +159,8 @@ class JdbcIT {
     }
 
     private void awaitResult(DemoNode node, String sql, String expected) throws Exception {
-        harness.await(sql + " to return " + expected, () -> harness.query(node, sql)
-                .equals(Optional.of(expected)));
+        harness.await(
+                sql + " to return " + expected, () -> harness.query(node, sql).equals(Optional.of(expected)));
     }
 
     private void awaitNoSessionOnStandbys() throws Exception {

@@ -133,11 +133,10 @@ final class JdbcWriters implements AutoCloseable {
                 counts.merge(outcome + (rows.containsKey(number) ? " present" : " absent"), 1, Integer::sum));
         System.out.printf("MEASURED %s: %s; longest transaction %.2f s%n", title, counts, longestNanos.get() / 1e9);
 
-        assertThat(failures)
-                .allSatisfy(failure -> assertThat(failure)
-                        .isInstanceOfSatisfying(SQLException.class, e -> assertThat(List.of(errors))
-                                .as("the allowed SQLSTATEs for %s, caused by %s", e, e.getCause())
-                                .contains(e.getSQLState())));
+        assertThat(failures).allSatisfy(failure -> assertThat(failure)
+                .isInstanceOfSatisfying(SQLException.class, e -> assertThat(List.of(errors))
+                        .as("the allowed SQLSTATEs for %s, caused by %s", e, e.getCause())
+                        .contains(e.getSQLState())));
         rows.forEach((number, count) -> {
             assertThat(count).as("rows of attempt " + number).isEqualTo(parts(number));
             assertThat(outcomes.get(number)).as("outcome of attempt " + number).isIn(COMMITTED, "08007");
