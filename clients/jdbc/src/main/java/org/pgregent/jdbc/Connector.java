@@ -21,6 +21,11 @@ final class Connector {
         PGProperty.CONNECT_TIMEOUT.set(properties, 5);
         PGProperty.TCP_KEEP_ALIVE.set(properties, true);
         properties.putAll(settings);
+        // The server must notice a lost client soon, because that client's sessions would block each drain.
+        PGProperty.OPTIONS.set(
+                properties,
+                "-c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3 "
+                        + properties.getProperty(PGProperty.OPTIONS.getName(), ""));
     }
 
     /** Connects with {@code connectTimeout} as the network timeout, because a server can hang after it has accepted. */
@@ -54,6 +59,10 @@ final class Connector {
     /** Returns whether a server has rejected a connection for a reason that no failover would change. */
     static boolean isRejection(SQLException e) {
         String state = String.valueOf(e.getSQLState());
+        // In strict synchronous mode, a new primary rejects clients until a standby has caught up.
+        if (state.equals("28000") && String.valueOf(e.getMessage()).contains("pg_hba.conf rejects")) {
+            return false;
+        }
         return state.equals("08004") || !(state.startsWith("08") || state.startsWith("57P"));
     }
 }

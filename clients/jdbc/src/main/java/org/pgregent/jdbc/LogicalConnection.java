@@ -72,6 +72,9 @@ final class LogicalConnection {
     /** Whether the transaction was lost and the application has not yet ended it. */
     private boolean aborted;
 
+    /** Whether that transaction may have been committed by one of its statements. */
+    private boolean inDoubt;
+
     private volatile @Nullable Session session;
     private volatile boolean closed;
 
@@ -154,12 +157,28 @@ final class LogicalConnection {
             case "setSchema", "setClientInfo" ->
                 run(Effect.NONE, Sql.NONE, current -> {
                     state.markStale();
-                    return call.on(current.connection);
+                    return outsideTransaction(current, call);
                 });
+            case "getSchema" -> run(Effect.NONE, Sql.NONE, current -> outsideTransaction(current, call));
             case "createStatement", "prepareStatement", "prepareCall" -> LogicalStatement.create(this, call);
             case "getMetaData" -> Call.proxy(DatabaseMetaData.class, this::metaData);
             default -> call(call);
         };
+    }
+
+    /** A pool sets the schema after it has turned autocommit off. The transaction of that SET would block each drain. */
+    private @Nullable Object outsideTransaction(Session current, Call call) throws SQLException {
+        if (autoCommit || current.inTransaction()) {
+            return call.on(current.connection);
+        }
+        current.connection.setAutoCommit(true);
+        try {
+            return call.on(current.connection);
+        } finally {
+            if (!current.isClosed()) {
+                current.connection.setAutoCommit(false);
+            }
+        }
     }
 
     private @Nullable Object metaData(Call call) throws SQLException {
@@ -189,7 +208,7 @@ final class LogicalConnection {
         Session current = liveSession();
         if (aborted) {
             aborted = false;
-            throw rolledBack(null);
+            throw outcome(null);
         }
         return ifConnected(current, call, Effect.COMMIT);
     }
@@ -245,13 +264,8 @@ final class LogicalConnection {
             aborted = effect != Effect.COMMIT && (wasOpen || !autoCommit);
             boolean mayHaveCommitted = effect == Effect.COMMIT
                     || effect == Effect.STATEMENT && (sql.mayCommit() || autoCommit && !wasOpen);
-            throw mayHaveCommitted && !router.standbys
-                    ? new SQLNonTransientConnectionException(
-                            "the connection to " + current.address + " was lost during a commit; check whether the"
-                                    + " transaction was committed before you repeat it",
-                            "08007",
-                            e)
-                    : rolledBack(e);
+            inDoubt = mayHaveCommitted && !router.standbys;
+            throw outcome(e);
         } finally {
             try {
                 // The state is read now, because that is impossible once the server is lost.
@@ -264,7 +278,13 @@ final class LogicalConnection {
         }
     }
 
-    private static SQLException rolledBack(@Nullable SQLException cause) {
+    private SQLException outcome(@Nullable SQLException cause) {
+        if (inDoubt) {
+            return new SQLNonTransientConnectionException(
+                    "the connection to the server was lost during a commit; check whether the transaction was committed before you repeat it",
+                    "08007",
+                    cause);
+        }
         return new SQLTransactionRollbackException(
                 "the transaction was rolled back because the connection to its server was lost; roll back and repeat it",
                 "40001",
@@ -282,6 +302,7 @@ final class LogicalConnection {
         Session current = session;
         if (current != null && current.isClosed()) {
             aborted |= current.inTransaction();
+            inDoubt = false;
             session = null;
         }
         return session;
@@ -302,7 +323,7 @@ final class LogicalConnection {
             requireOpen();
             Session current = liveSession();
             if (aborted && effect != Effect.PREPARATION) {
-                throw rolledBack(null);
+                throw outcome(null);
             } else if (current != null && (current.inTransaction() || isReady(current))) {
                 return current;
             } else if (liveSession() == null && !state.obstacles().isEmpty()) {
@@ -314,7 +335,8 @@ final class LogicalConnection {
             }
             String address = router.await(deadline, failure);
             try {
-                if (liveSession() == null) {
+                // A session that was kept for its state may have been lost during the wait.
+                if (liveSession() == null && state.obstacles().isEmpty()) {
                     connect(address);
                 }
             } catch (SQLException e) {

@@ -172,7 +172,8 @@ final class LogicalStatement {
                 Statement target = bind(current);
                 connection.busyStatements.remove(this);
                 Object result = call.on(target);
-                if (Boolean.TRUE.equals(result)) {
+                // A second argument requests generated keys, and reading those may need the session.
+                if (Boolean.TRUE.equals(result) || call.arguments().length == 2 || creation.arguments().length == 2) {
                     connection.busyStatements.add(this);
                 }
                 return wrap(result);
@@ -193,6 +194,10 @@ final class LogicalStatement {
             return statement;
         }
         if (batch.stream().anyMatch(LogicalStatement::isConsumed)) {
+            // SQLSTATE 40001 promises that the statements before the batch are rolled back too.
+            if (current.inTransaction()) {
+                current.abort();
+            }
             throw new SQLException(
                     "the connection has moved to another server, and the batch has a parameter that cannot be set again,"
                             + " such as a stream; clear the batch and repeat the transaction",

@@ -61,6 +61,7 @@ final class Router {
     private final Map<String, Probe> probes = new HashMap<>();
     private Optional<String> lastPrimary = Optional.empty();
     private Cluster.@Nullable Subscription subscription;
+    private long lastTimeline;
     private int waiters;
 
     Router(Cluster cluster, Connector connector, List<String> hosts, boolean standbys, long maxLagBytes) {
@@ -99,7 +100,7 @@ final class Router {
 
     /** Returns whether a connection to this server must move before its next transaction. */
     boolean mustLeave(String address) {
-        return !targets.contains(address) && (standbys || isLost(address));
+        return !targets.contains(address) && (standbys || isLost(address) || servers.isBeingReplaced(address));
     }
 
     /** Returns whether connections to this server must be aborted, even within a transaction. */
@@ -210,8 +211,11 @@ final class Router {
             monitors.put(address, monitor);
             threads.execute(monitor);
         }
-        servers = new Servers(topology, Map.copyOf(probes));
+        // A former primary may be the first to answer, or the only one if a probe of its successor fails.
+        boolean mayChoose = lastPrimary.isPresent() || probes.size() == monitors.size();
+        servers = new Servers(topology, Map.copyOf(probes), mayChoose ? lastTimeline : Long.MAX_VALUE);
         Optional<String> primary = servers.primary();
+        lastTimeline = primary.map(servers::timeline).orElse(lastTimeline);
         if (primary.isPresent() && !primary.equals(lastPrimary)) {
             LOG.log(standbys ? Level.DEBUG : Level.INFO, "The primary is {0}", primary.get());
             lastPrimary = primary;

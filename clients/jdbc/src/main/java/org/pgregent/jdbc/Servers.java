@@ -7,8 +7,16 @@ import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Decides from the agents' reports and the results of SQL probes which servers may be used. Immutable. */
-record Servers(Topology topology, Map<String, Probe> probes) {
+/**
+ * Decides from the agents' reports and the results of SQL probes which servers may be used. Immutable.
+ *
+ * @param oldestTimeline a primary on an older timeline is used only if the agents agree that it is the leader
+ */
+record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline) {
+
+    Servers(Topology topology, Map<String, Probe> probes) {
+        this(topology, probes, 0);
+    }
 
     enum Role {
         PRIMARY,
@@ -37,7 +45,7 @@ record Servers(Topology topology, Map<String, Probe> probes) {
         return probe != null && probe.role() == role;
     }
 
-    private long timeline(String address) {
+    long timeline(String address) {
         Probe probe = probes.get(address);
         return probe == null ? 0 : probe.timeline();
     }
@@ -50,7 +58,7 @@ record Servers(Topology topology, Map<String, Probe> probes) {
         Optional<String> leader = topology.agreedLeader();
         return probes.keySet().stream()
                 .filter(address -> is(address, Role.PRIMARY))
-                .filter(address -> leader.isEmpty() || leader.get().equals(address))
+                .filter(address -> leader.map(address::equals).orElse(timeline(address) >= oldestTimeline))
                 .max(Comparator.comparingLong(this::timeline));
     }
 
@@ -75,6 +83,11 @@ record Servers(Topology topology, Map<String, Probe> probes) {
                         || is(address, Role.DOWN)
                                 && topology.live()
                                 && !topology.leaders().contains(address));
+    }
+
+    /** Returns whether the agents name another leader, whose server is not yet known to be the primary. */
+    boolean isBeingReplaced(String address) {
+        return primary().isEmpty() && topology.agreedLeader().filter(leader -> !leader.equals(address)).isPresent();
     }
 
     boolean isLostStandby(String address) {

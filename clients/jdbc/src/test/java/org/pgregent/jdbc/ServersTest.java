@@ -33,6 +33,20 @@ class ServersTest {
     }
 
     @Test
+    void withoutAgentsAFormerPrimaryIsNotUsedAgain() {
+        Map<String, Probe> probes = Map.of("a:1", primary(1), "b:1", DOWN);
+        assertThat(new Servers(Topology.UNKNOWN, probes, 2).primary()).isEmpty();
+        assertThat(new Servers(ledBy("a"), probes, 2).primary()).contains("a:1");
+    }
+
+    @Test
+    void aPrimaryGetsNoNewTransactionsOnceTheAgentsNameAnotherLeader() {
+        Map<String, Probe> probes = Map.of("a:1", primary(1), "b:1", standby(0));
+        assertThat(new Servers(ledBy("b"), probes).isBeingReplaced("a:1")).isTrue();
+        assertThat(new Servers(ledBy("a"), probes).isBeingReplaced("a:1")).isFalse();
+    }
+
+    @Test
     void aManuallyPromotedStandbyDoesNotReplaceTheLeader() {
         assertThat(new Servers(ledBy("a"), Map.of("a:1", primary(1), "b:1", primary(2))).primary())
                 .contains("a:1");

@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import javax.sql.DataSource;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
@@ -371,6 +372,47 @@ class JdbcIT {
             Connection connection = connections.get(i);
             assertFails("08003", cases.get(i).get(1), () -> query(connection, "SELECT 1"));
             assertThat(connection.isClosed()).isTrue();
+        }
+    }
+
+    @Test
+    void stateIsNotDroppedSilentlyWhileAStatementWaitsForTheNextPrimary() throws Exception {
+        try (Connection connection = cooperating(primary())) {
+            query(connection, "SELECT pg_advisory_lock(7)");
+            String port = query(connection, PORT);
+            FutureTask<DemoNode> switchover = new FutureTask<>(this::switchover);
+            new Thread(switchover).start();
+            assertFails("08003", "an advisory lock", () -> {
+                while (query(connection, PORT).equals(port)) {
+                    Thread.sleep(5);
+                }
+            });
+            switchover.get();
+        }
+    }
+
+    @Test
+    void aPoolWithASchemaAndWithoutAutocommitDoesNotPreventASwitchover() throws Exception {
+        HikariConfig config = new HikariConfig();
+        DataSource source = primary();
+        cooperating(source).close();
+        config.setDataSource(source);
+        config.setAutoCommit(false);
+        config.setSchema("pg_catalog");
+        try (HikariDataSource pool = new HikariDataSource(config)) {
+            switchover();
+            try (Connection connection = pool.getConnection()) {
+                assertThat(connection.getSchema()).isEqualTo("pg_catalog");
+            }
+        }
+    }
+
+    @Test
+    void aCommitInDoubtIsNeverReportedAsRolledBack() throws Exception {
+        try (Connection connection = primary().getConnection()) {
+            connection.setAutoCommit(false);
+            assertFails("08007", "check whether", () -> query(connection, "COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"));
+            assertFails("08007", "check whether", () -> connection.setAutoCommit(true));
         }
     }
 

@@ -125,9 +125,9 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
             exchange.answerOn(readers, () -> read(exchange));
         } else if (request.getMethod().equals("GET") && exchange.path().equals(RegentApi.TOPOLOGY)) {
-            api.regentApi().topology().open(response, callback);
+            api.regentApi().topology().open(response, exchange.callback);
         } else if (isForEvents(exchange)) {
-            api.regentApi().events().open(response, callback);
+            api.regentApi().events().open(response, exchange.callback);
         } else {
             exchange.answer(() -> read(exchange));
         }
