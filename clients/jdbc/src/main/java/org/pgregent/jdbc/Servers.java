@@ -87,7 +87,10 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
 
     /** Returns whether the agents name another leader, whose server is not yet known to be the primary. */
     boolean isBeingReplaced(String address) {
-        return primary().isEmpty() && topology.agreedLeader().filter(leader -> !leader.equals(address)).isPresent();
+        return primary().isEmpty()
+                && topology.agreedLeader()
+                        .filter(leader -> !leader.equals(address))
+                        .isPresent();
     }
 
     boolean isLostStandby(String address) {
