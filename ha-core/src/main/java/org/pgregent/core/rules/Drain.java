@@ -26,6 +26,8 @@ final class Drain {
 
     private static final Duration SOON = Duration.ofMillis(20);
 
+    private static final Duration ELECTION_TIME = Duration.ofSeconds(5);
+
     private static final int SESSIONS_NAMED = 10;
 
     private Drain() {}
@@ -115,8 +117,10 @@ final class Drain {
 
     /** Delays the agent's exit until its poolers lead to the next primary, because no other agent may reach them. */
     static Optional<Decision> awaitResume(Situation s) {
+        // A long election may be waiting for this node, whose agent can be started again only after it has exited.
         boolean mayGetPrimary = s.anotherLeads()
-                || s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning());
+                || s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning())
+                        && s.memory().dcs().leaderlessSince().filter(at -> s.now().since(at).compareTo(ELECTION_TIME) < 0).isPresent();
         return s.node()
                 .clients()
                 .poolers()
