@@ -30,8 +30,8 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WaitTimedOut;
-import org.pgregent.launcher.demo.LocalProcesses;
 import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.scratch.LocalProcesses;
 import org.pgregent.launcher.security.AsUser;
 
 /**
