@@ -38,5 +38,10 @@
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-jdbc</artifactId>
     </dependency>
+    <dependency>
+      <groupId>org.assertj</groupId>
+      <artifactId>assertj-core</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

@@ -5,7 +5,6 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -83,7 +82,9 @@ final class ClusterProcess {
         ExecutorService worker = Executors.newSingleThreadExecutor();
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         ClusterProcess cluster = new ClusterProcess(
-                directory, Stream.of(arguments).skip(1).map(Integer::valueOf).toList(), String.valueOf(requests.readLine()));
+                directory,
+                Stream.of(arguments).skip(1).map(Integer::valueOf).toList(),
+                String.valueOf(requests.readLine()));
         requests.lines().forEach(request -> worker.execute(() -> replies.println(cluster.answer(request))));
         worker.shutdownNow();
         try {
@@ -189,7 +190,8 @@ final class ClusterProcess {
     /** The agents must exit before the remaining processes are killed, or they would start their guards again. */
     private void remove() throws IOException, InterruptedException {
         CONNECTIONS.values().forEach(Dcs::close);
-        List<Path> dataDirectories = agents.keySet().stream().map(directory::resolve).toList();
+        List<Path> dataDirectories =
+                agents.keySet().stream().map(directory::resolve).toList();
         for (Path dataDir : dataDirectories) {
             Optional<ProcessHandle> postmaster = LocalProcesses.postmaster(dataDir);
             if (postmaster.isPresent()) {

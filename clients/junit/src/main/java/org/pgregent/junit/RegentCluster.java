@@ -201,7 +201,10 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
             old.cluster().close();
             // At the end of its input, the process kills the servers and deletes the directory.
             old.requests().close();
-            Optional<String> failure = old.replies().lines().filter(line -> line.startsWith(ClusterProcess.FAILED + "could not remove")).findFirst();
+            Optional<String> failure = old.replies()
+                    .lines()
+                    .filter(line -> line.startsWith(ClusterProcess.FAILED + "could not remove"))
+                    .findFirst();
             old.process().waitFor();
             if (failure.isPresent()) {
                 throw new IOException(failure.get());

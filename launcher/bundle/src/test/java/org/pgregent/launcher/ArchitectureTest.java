@@ -47,11 +47,13 @@ class ArchitectureTest {
     private static final String METRICS = REST + ".metrics";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
+    private static final String SCRATCH = MAIN + ".scratch";
     private static final String SECURITY = MAIN + ".security";
 
     /** For each package, the other packages of these modules that it may use. */
     private static final Map<String, List<String>> MAY_USE = Map.ofEntries(
             // Packages of the module launcher/agent.
+            entry(SCRATCH, List.of()),
             entry(SECURITY, List.of()),
             entry(SCHEMA, List.of()),
             entry(PLUGIN, List.of(SCHEMA, SECURITY)),
@@ -72,7 +74,7 @@ class ArchitectureTest {
             entry(NOTIFY, List.of()),
             entry(PROCESS, List.of()),
             entry(LOG, List.of(CONFIG, REST)),
-            entry(DEMO, List.of(PROCESS, SECURITY)),
+            entry(DEMO, List.of(PROCESS, SCRATCH, SECURITY)),
             entry(
                     MAIN,
                     List.of(
@@ -87,7 +89,8 @@ class ArchitectureTest {
                             DEMO,
                             LOG,
                             NOTIFY,
-                            PROCESS)));
+                            PROCESS,
+                            SCRATCH)));
 
     @Test
     void everyClassIsInAKnownPackage() {

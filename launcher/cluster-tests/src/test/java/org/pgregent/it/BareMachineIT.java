@@ -27,7 +27,8 @@ class BareMachineIT {
     void theDemoInstallsWhatItNeedsAndShowsAFailover() throws Exception {
         Result result = onBareMachine("bin/regent", "demo", "--yes", "--switchover", "--kill-primary");
         assertThat(result.code()).as(result.text()).isZero();
-        assertThat(result.text()).contains("The row written before the failover is present on", "follows", " rows, 0 errors");
+        assertThat(result.text())
+                .contains("The row written before the failover is present on", "follows", " rows, 0 errors");
     }
 
     /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */

@@ -35,8 +35,8 @@ import org.pgregent.launcher.demo.AgentClient;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
-import org.pgregent.launcher.scratch.LocalProcesses;
 import org.pgregent.launcher.demo.Waits;
+import org.pgregent.launcher.scratch.LocalProcesses;
 
 /**
  * Runs a cluster for one test, with agents from the built jar, an embedded ZooKeeper quorum and short timeouts, and

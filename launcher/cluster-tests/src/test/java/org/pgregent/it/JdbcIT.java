@@ -411,7 +411,10 @@ class JdbcIT {
     void aCommitInDoubtIsNeverReportedAsRolledBack() throws Exception {
         try (Connection connection = primary().getConnection()) {
             connection.setAutoCommit(false);
-            assertFails("08007", "check whether", () -> query(connection, "COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"));
+            assertFails(
+                    "08007",
+                    "check whether",
+                    () -> query(connection, "COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"));
             assertFails("08007", "check whether", () -> connection.setAutoCommit(true));
         }
     }

@@ -1,6 +1,5 @@
 package org.pgregent.it;
 
-import java.util.stream.Collectors;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
@@ -17,6 +16,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoException;
@@ -167,7 +167,10 @@ public final class Pooler implements AutoCloseable {
             ClusterHarness.signal("ALRM", pgbench.pid());
             assertThat(pgbench.waitFor()).as(this::output).isZero();
         } catch (Exception | AssertionError e) {
-            e.addSuppressed(new IllegalStateException("pgbench printed: " + output() + "PgBouncer logged: " + log().lines().filter(line -> !line.contains("pgbouncer/admin")).collect(Collectors.joining("\n"))));
+            e.addSuppressed(new IllegalStateException("pgbench printed: " + output() + "PgBouncer logged: "
+                    + log().lines()
+                            .filter(line -> !line.contains("pgbouncer/admin"))
+                            .collect(Collectors.joining("\n"))));
             throw e;
         } finally {
             pgbench.destroyForcibly();

@@ -28,7 +28,8 @@ public final class DemoCommand implements Callable<Integer> {
 
     @Option(
             names = "--switchover",
-            description = "Switch over five times while a client writes, show its errors and its longest wait, and exit.")
+            description =
+                    "Switch over five times while a client writes, show its errors and its longest wait, and exit.")
     private boolean switchover;
 
     /** Unused in Java: the {@code bin/regent} script reads this option before it starts the JVM. */

@@ -15,9 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.scratch.LocalProcesses;
@@ -257,7 +255,8 @@ public final class LocalCluster implements AutoCloseable {
             interrupted = true;
         }
         try {
-            LocalProcesses.killAll(directory, nodes.stream().map(DemoNode::dataDir).toList());
+            LocalProcesses.killAll(
+                    directory, nodes.stream().map(DemoNode::dataDir).toList());
             Scratch.delete(directory);
         } catch (IOException e) {
             throw new UncheckedIOException("could not clean up " + directory + "; remove it manually", e);

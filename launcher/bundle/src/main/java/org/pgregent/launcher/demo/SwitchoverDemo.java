@@ -37,7 +37,8 @@ final class SwitchoverDemo {
     }
 
     void run() throws DemoException, IOException, InterruptedException {
-        try (Cluster agents = Cluster.connect(cluster.nodes().stream().map(node -> node.url("")).toArray(String[]::new));
+        try (Cluster agents = Cluster.connect(
+                        cluster.nodes().stream().map(node -> node.url("")).toArray(String[]::new));
                 RegentDataSource source = RegentDataSource.primary(agents)
                         .database("postgres")
                         .credentials(LocalConfig.SUPERUSER, cluster.password())
@@ -46,7 +47,8 @@ final class SwitchoverDemo {
                 Statement statement = connection.createStatement()) {
             statement.execute("CREATE TABLE ticks (at timestamptz DEFAULT clock_timestamp())");
             out.println();
-            out.println("A client inserts a row every " + WRITE_INTERVAL_MILLIS + " ms on one connection, and never retries.");
+            out.println("A client inserts a row every " + WRITE_INTERVAL_MILLIS
+                    + " ms on one connection, and never retries.");
             Thread client = new Thread(() -> write(statement), "client");
             client.start();
             long longest = 0;
@@ -60,7 +62,13 @@ final class SwitchoverDemo {
             }
             try (ResultSet rows = statement.executeQuery("SELECT count(*) FROM ticks")) {
                 rows.next();
-                out.printf(Locale.ROOT, "%n%d commits, %d rows, %d errors; the longest wait was %.2f s.%n", commits.get(), rows.getLong(1), errors.size(), longest / 1e9);
+                out.printf(
+                        Locale.ROOT,
+                        "%n%d commits, %d rows, %d errors; the longest wait was %.2f s.%n",
+                        commits.get(),
+                        rows.getLong(1),
+                        errors.size(),
+                        longest / 1e9);
                 if (!errors.isEmpty() || rows.getLong(1) != commits.get()) {
                     throw new DemoException("the client noticed a switchover: " + errors);
                 }
@@ -78,7 +86,15 @@ final class SwitchoverDemo {
         long before = commits.get();
         Waits.until("the client to commit", TIMEOUT, cluster, () -> commits.get() > before + 1);
         long wait = longestWaitNanos.getAndSet(0);
-        out.printf(Locale.ROOT, "  switchover %d  %s -> %s  %5d commits  %d errors  longest wait %.2f s%n", round, old, next, commits.get(), errors.size(), wait / 1e9);
+        out.printf(
+                Locale.ROOT,
+                "  switchover %d  %s -> %s  %5d commits  %d errors  longest wait %.2f s%n",
+                round,
+                old,
+                next,
+                commits.get(),
+                errors.size(),
+                wait / 1e9);
         out.flush();
         return wait;
     }
