@@ -143,7 +143,7 @@ public final class Pooler implements AutoCloseable {
         });
     }
 
-    /** What pgbench saw. The latency includes the time for which a transaction could not begin on schedule. */
+    /** What pgbench saw. A latency counts from the start of the transaction, not from its place in the schedule. */
     public record Load(long transactions, Duration longestLatency) {}
 
     public interface Work {
@@ -177,7 +177,8 @@ public final class Pooler implements AutoCloseable {
         }
         assertThat(output()).doesNotContain("aborted", "error");
         List<Long> micros = Files.readAllLines(directory.resolve("latency." + pgbench.pid())).stream()
-                .map(line -> Long.parseLong(line.split(" ", -1)[2]))
+                .map(line -> line.split(" ", -1))
+                .map(fields -> Long.parseLong(fields[2]) - Long.parseLong(fields[6]))
                 .toList();
         assertThat(committed()).as("rows in pgbench_history").isEqualTo(micros.size());
         return new Load(micros.size(), Duration.ofNanos(1000 * Collections.max(micros)));

@@ -59,6 +59,7 @@ final class PgBouncer implements AutoCloseable {
     private volatile ClientsView.Poolers state = new ClientsView.Poolers(Optional.empty(), false);
     private Optional<Upstream> directedTo = Optional.empty();
     private Optional<PoolerPlan> tested = Optional.empty();
+    private Optional<Connection> kept = Optional.empty();
     private int failedResumes;
     private String lastWarning = "";
 
@@ -142,13 +143,8 @@ final class PgBouncer implements AutoCloseable {
         if (draining && fileProblem.isPresent()) {
             return false;
         }
-        try (Connection console = console();
-                Statement statement = console.createStatement()) {
-            if (draining) {
-                pause(plan, console, statement);
-            } else {
-                resume(newLeader.filter(any -> fileProblem.isEmpty()), statement);
-            }
+        try {
+            send(plan, newLeader.filter(any -> fileProblem.isEmpty()));
         } catch (SQLException e) {
             if (isCurrent(Optional.of(plan)) && fileProblem.isEmpty()) {
                 warn(failure(e));
@@ -164,6 +160,25 @@ final class PgBouncer implements AutoCloseable {
         }
         lastWarning = fileProblem.orElse("");
         return fileProblem.isEmpty();
+    }
+
+    /** Keeps the connection from PAUSE to RESUME, because a login in between would prolong the clients' wait. */
+    private void send(PoolerPlan plan, Optional<Upstream> newLeader) throws SQLException, InterruptedException {
+        Connection console = kept.isPresent() && !kept.get().isClosed() ? kept.get() : console();
+        kept = Optional.empty();
+        try (Statement statement = console.createStatement()) {
+            if (plan.drain().isPresent()) {
+                pause(plan, console, statement);
+                kept = Optional.of(console);
+            } else {
+                Connections.limit(console, Deadline.in(LOGIN_TIMEOUT));
+                resume(newLeader, statement);
+            }
+        } finally {
+            if (kept.isEmpty()) {
+                console.close();
+            }
+        }
     }
 
     /** Returns the reason if the databases file cannot be written. */

@@ -89,7 +89,7 @@ public final class PgClients implements Clients, AutoCloseable {
 
     @Override
     public List<Session> sessions(Duration timeout) throws PostgresException, InterruptedException {
-        return sql.run("listing the sessions", Deadline.in(timeout), statement -> {
+        return sql.query("listing the sessions", Deadline.in(timeout), statement -> {
             List<Session> sessions = new ArrayList<>();
             try (ResultSet row = statement.executeQuery(SESSIONS)) {
                 while (row.next()) {

@@ -51,22 +51,32 @@ public final class LocalSql {
     }
 
     public <T> T run(String what, Deadline deadline, Work<T> work) throws PostgresException, InterruptedException {
-        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), Optional.empty(), work);
+        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), false, Optional.empty(), work);
+    }
+
+    /** Runs a short query on the heartbeat connection if there is one, to save the time of a login. */
+    public <T> T query(String what, Deadline deadline, Work<T> work) throws PostgresException, InterruptedException {
+        return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), true, Optional.empty(), work);
     }
 
     /** Runs a long operation, such as a checkpoint, that is limited only by the deadline. */
     public <T> T runLong(String what, Deadline limit, Work<T> work) throws PostgresException, InterruptedException {
-        return run(what, limit, Optional.empty(), Optional.empty(), work);
+        return run(what, limit, Optional.empty(), false, Optional.empty(), work);
     }
 
     /** Like {@link #runLong}, in the given database. */
     public <T> T runIn(String database, String what, Deadline limit, Work<T> work)
             throws PostgresException, InterruptedException {
-        return run(what, limit, Optional.empty(), Optional.of(database), work);
+        return run(what, limit, Optional.empty(), false, Optional.of(database), work);
     }
 
     private <T> T run(
-            String what, Deadline limit, Optional<Connection> fallback, Optional<String> database, Work<T> work)
+            String what,
+            Deadline limit,
+            Optional<Connection> fallback,
+            boolean preferFallback,
+            Optional<String> database,
+            Work<T> work)
             throws PostgresException, InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException(what);
@@ -74,6 +84,9 @@ public final class LocalSql {
         // Socket reads ignore interrupts, so query on another thread. An interrupted caller aborts the connection.
         AtomicReference<Connection> open = new AtomicReference<>();
         FutureTask<T> task = new FutureTask<>(() -> {
+            if (preferFallback && fallback.isPresent()) {
+                return runOn(fallback.get(), work);
+            }
             Connection opened;
             boolean standbyFallback = fallback.isPresent() && standby.getAsBoolean();
             try {
@@ -89,9 +102,7 @@ public final class LocalSql {
                     throw noLogin;
                 }
                 LOG.debug("Cannot connect for {}; using the heartbeat connection", what, noLogin);
-                try (Statement statement = fallback.get().createStatement()) {
-                    return work.with(statement);
-                }
+                return runOn(fallback.get(), work);
             }
             try (Connection connection = opened) {
                 open.set(connection);
@@ -100,9 +111,7 @@ public final class LocalSql {
                     throw new InterruptedException(what);
                 }
                 Connections.limit(connection, limit);
-                try (Statement statement = connection.createStatement()) {
-                    return work.with(statement);
-                }
+                return runOn(connection, work);
             }
         });
         Thread thread = new Thread(task, what);
@@ -123,6 +132,13 @@ public final class LocalSql {
             throw new PostgresException(what + ": PostgreSQL did not answer in time", e);
         } catch (ExecutionException e) {
             throw failure(what, e.getCause());
+        }
+    }
+
+    private static <T> T runOn(Connection connection, Work<T> work)
+            throws SQLException, InterruptedException, PostgresException {
+        try (Statement statement = connection.createStatement()) {
+            return work.with(statement);
         }
     }
 
