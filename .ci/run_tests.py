@@ -92,7 +92,9 @@ class TestClass:
     def suite(self):
         """Each class belongs to exactly one of SUITES, so that running them one by one equals --all."""
         if self.postgres:
-            return "gate" if self.version in NEWEST_POSTGRES and not self.is_long else "versions"
+            # GuardIT takes minutes and hardly depends on the version, so the default suite runs it only once.
+            repeated = self.version in NEWEST_POSTGRES and not self.is_long and not self.simple.startswith("GuardIT")
+            return "gate" if repeated else "versions"
         if not self.is_long:
             return "gate"
         if self.simple.endswith("BadDaysIT"):
