@@ -29,7 +29,7 @@ final class LogicalConnection {
     /** How long an unread result, or a parameter that cannot be set again, keeps its session during a drain. */
     private static final Duration GRACE = Duration.ofMillis(500);
 
-    /** What a call does to the transaction, which decides how the loss of the server is reported. */
+    /** The effect of a call on the transaction. It decides how the loss of the server is reported. */
     enum Effect {
         /** Creates a statement. This is allowed in a lost transaction, because the statement may be a ROLLBACK. */
         PREPARATION,

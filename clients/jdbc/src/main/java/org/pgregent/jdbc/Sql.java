@@ -7,7 +7,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * What the text of a statement reveals about its effects. The text is not parsed, so words in literals and comments
+ * The effects of a statement, as far as its text shows. The text is not parsed, so words in literals and comments
  * also match. A false match costs an additional query, or reports a rolled back transaction as in doubt.
  *
  * @param mayCommit whether it may contain a command that commits

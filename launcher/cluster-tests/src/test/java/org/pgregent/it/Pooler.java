@@ -143,7 +143,7 @@ public final class Pooler implements AutoCloseable {
         });
     }
 
-    /** What pgbench saw. A latency counts from the start of the transaction, not from its place in the schedule. */
+    /** The results of pgbench. A latency counts from the start of the transaction, not from its place in the schedule. */
     public record Load(long transactions, Duration longestLatency) {}
 
     public interface Work {
