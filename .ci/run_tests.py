@@ -39,7 +39,7 @@ BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "SpringBootExampleIT")
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0
 RUNS_MAX = 3
-CLASS_MINUTES_MAX = 35  # Only against hangs: longer than any @Timeout, which reports where a test waits.
+CLASS_MINUTES_MAX = 50  # Only against hangs: longer than any @Timeout, which reports where a test waits.
 GATE_MINUTES = 20
 SUITES = ["gate", "long", "bad-days", "versions", "containers", "kubernetes"]
 # These tests start clusters on each version of PostgreSQL by themselves.

@@ -270,9 +270,10 @@ class TwoSitesIT {
     }
 
     /** PostgreSQL would neither advance nor drop the standby's copy, which would retain WAL until the disk is full. */
-    @Test
-    void aDemotedSiteRemovesItsFailoverSlots() throws Exception {
-        startEast("sites-failover-slot", PostgresVersionsIT.binDirOrSkip(17), ClusterHarness.SHORT_TTL);
+    @ParameterizedTest(name = "the standby with the copy becomes the standby leader: {0}")
+    @ValueSource(booleans = {false, true})
+    void aDemotedSiteRemovesItsFailoverSlots(boolean standbyLeads) throws Exception {
+        startEast("sites-slot-" + standbyLeads, PostgresVersionsIT.binDirOrSkip(17), ClusterHarness.SHORT_TTL);
         DemoNode primary = awaitSite(east, "/primary");
         edit(primary, "-p", "wal_level=logical");
         for (DemoNode node : east) {
@@ -291,12 +292,27 @@ class TwoSitesIT {
                     .isPresent();
         });
         start(west);
-        awaitReplication(east, west);
-        page.run("east.yml demote-cluster");
-        page.run("west.yml promote-cluster", "y\n");
+        DemoNode source = awaitReplication(east, west);
+        String noSlot = "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')";
+        if (standbyLeads) {
+            DemoNode standby = other(east, primary);
+            harness.terminate(standby);
+            LogicalSlotsIT.patch(
+                    primary,
+                    "{\"standby_cluster\": {\"host\": \"127.0.0.1\", \"port\": " + source.postgresPort() + "}}");
+            awaitSite(List.of(primary), "/standby-leader");
+            page.run("west.yml promote-cluster", "y\n");
+            harness.terminate(primary);
+            harness.start(standby);
+            awaitSite(List.of(standby), "/standby-leader");
+            harness.awaitValue(standby, noSlot);
+            harness.start(primary);
+        } else {
+            page.run("east.yml demote-cluster");
+            page.run("west.yml promote-cluster", "y\n");
+        }
         for (DemoNode node : east) {
-            harness.awaitValue(
-                    node, "SELECT 1 WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')");
+            harness.awaitValue(node, noSlot);
         }
         awaitReplication(west, east);
     }
