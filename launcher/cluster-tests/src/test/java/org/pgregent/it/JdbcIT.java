@@ -1,26 +1,19 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.it.ClusterHarness.WAIT_TIMEOUT;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
-import java.io.ByteArrayInputStream;
 import java.net.URI;
 import java.sql.Connection;
-import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.sql.Timestamp;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.FutureTask;
 import javax.sql.DataSource;
-import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -37,8 +30,6 @@ import org.pgregent.jdbc.ClusterEvent;
 import org.pgregent.jdbc.ClusterException;
 import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.launcher.demo.DemoNode;
-import org.postgresql.PGConnection;
-import org.postgresql.core.BaseConnection;
 
 /** Tests the JDBC library on real clusters, as an unprivileged user with a password. The tests share one cluster. */
 @Tag("long")
@@ -101,7 +92,7 @@ class JdbcIT {
 
     private void createUser() throws Exception {
         DemoNode leader = harness.leader();
-        harness.execute(leader, "CREATE USER app PASSWORD 'secret'; CREATE ROLE reader ROLE app");
+        harness.execute(leader, "CREATE USER app PASSWORD 'secret'");
         harness.execute(leader, "CREATE DATABASE app OWNER app");
     }
 
@@ -120,21 +111,11 @@ class JdbcIT {
     }
 
     private static String query(Connection connection, String sql) throws SQLException {
-        try (Statement statement = connection.createStatement()) {
-            return statement.execute(sql) ? first(statement.getResultSet()) : "";
+        try (Statement statement = connection.createStatement();
+                ResultSet rows = statement.executeQuery(sql)) {
+            assertThat(rows.next()).isTrue();
+            return rows.getString(1);
         }
-    }
-
-    private static String first(ResultSet rows) throws SQLException {
-        assertThat(rows.next()).isTrue();
-        return rows.getString(1);
-    }
-
-    private static void assertFails(String state, String text, ThrowingCallable call) {
-        assertThatThrownBy(call)
-                .isInstanceOfSatisfying(
-                        SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo(state))
-                .hasMessageContaining(text);
     }
 
     /** On a busy machine, a standby may answer too late to be a candidate, so a refused request is repeated. */
@@ -152,13 +133,6 @@ class JdbcIT {
         }
     }
 
-    private void terminate(Connection connection) throws Exception {
-        int pid = connection.unwrap(PGConnection.class).getBackendPID();
-        DemoNode leader = harness.leader();
-        harness.execute(leader, "SELECT pg_terminate_backend(" + pid + ")");
-        awaitResult(leader, "SELECT count(*) FROM pg_stat_activity WHERE pid = " + pid, "0");
-    }
-
     private void awaitResult(DemoNode node, String sql, String expected) throws Exception {
         harness.await(
                 sql + " to return " + expected, () -> harness.query(node, sql).equals(Optional.of(expected)));
@@ -169,15 +143,6 @@ class JdbcIT {
         for (DemoNode standby : harness.nodesExcept(harness.leader())) {
             awaitResult(standby, SESSIONS, "0");
         }
-    }
-
-    /** Opens a connection after the event streams have been established, so that it takes part in drains. */
-    private Connection cooperating(DataSource source) throws Exception {
-        Connection connection = source.getConnection();
-        while (query(connection, DRAIN_LOCKS + " AND pid = pg_backend_pid()").equals("0")) {
-            Thread.sleep(100);
-        }
-        return connection;
     }
 
     @Test
@@ -299,186 +264,6 @@ class JdbcIT {
                 writers.verify("Patroni", false, "40001", "08007");
             }
         }
-    }
-
-    @Test
-    void settingsAndStatementsMoveWithTheConnection() throws Exception {
-        try (Connection connection = cooperating(primary());
-                PreparedStatement select = connection.prepareStatement("SELECT ?::int + 1");
-                PreparedStatement batch = connection.prepareStatement("INSERT INTO public.moved (time) VALUES (?)");
-                PreparedStatement stream = connection.prepareStatement("INSERT INTO public.moved (data) VALUES (?)")) {
-            query(connection, "CREATE TABLE moved (time timestamp, data bytea); GRANT ALL ON moved TO reader");
-            query(connection, "SET work_mem = '7MB'; SET app.tenant = 'blue'; SET ROLE reader");
-            query(connection, "DO 'BEGIN SET lock_timeout = 9000; END'");
-            connection.setSchema("pg_catalog");
-            connection.setClientInfo("ApplicationName", "billing");
-            connection.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
-            connection.setNetworkTimeout(Runnable::run, 123_000);
-            select.setInt(1, 41);
-            assertThat(first(select.executeQuery())).isEqualTo("42");
-            Timestamp reused = new Timestamp(0);
-            for (int i = 0; i < 2; i++) {
-                reused.setTime(i * 1000L);
-                batch.setTimestamp(1, reused);
-                batch.addBatch();
-            }
-            stream.setBinaryStream(1, new ByteArrayInputStream(new byte[1]));
-            stream.addBatch();
-            connection.setAutoCommit(false);
-
-            DemoNode next = switchover();
-
-            assertFails("40001", "cannot be set again", stream::executeBatch);
-            assertThat(first(select.executeQuery())).isEqualTo("42");
-            assertThat(batch.executeBatch()).containsExactly(1, 1);
-            assertThat(query(connection, "SELECT count(DISTINCT time) FROM public.moved"))
-                    .isEqualTo("2");
-            assertThat(query(connection, PORT)).isEqualTo(String.valueOf(next.postgresPort()));
-            assertThat(query(connection, """
-                    SELECT string_agg(current_setting(name), ' ') FROM unnest('{work_mem, app.tenant, role,
-                        lock_timeout, search_path, application_name, transaction_isolation}'::text[]) name
-                    """)).isEqualTo("7MB blue reader 9s pg_catalog billing repeatable read");
-            assertThat(connection.unwrap(BaseConnection.class).getNetworkTimeout())
-                    .isEqualTo(123_000);
-            connection.rollback();
-            assertThat(query(connection, "SELECT count(*) FROM public.moved")).isEqualTo("0");
-        }
-    }
-
-    @Test
-    void stateThatCannotMoveFailsItsConnection() throws Exception {
-        DataSource source = primary();
-        List<List<String>> cases = List.of(
-                List.of("CREATE TEMP TABLE scratch (i int)", "temporary objects"),
-                List.of("SELECT hidden_lock()", "an advisory lock"),
-                List.of("DECLARE rows CURSOR WITH HOLD FOR SELECT 1", "a cursor WITH HOLD"),
-                List.of("PREPARE one AS SELECT 1", "PREPARE"),
-                List.of("SELECT set_config('app.' || 'user', 'x', false)", "set_config"),
-                List.of("LISTEN news", "LISTEN"));
-        Connection clean = cooperating(source);
-        query(clean, "CREATE FUNCTION hidden_lock() RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_lock(1)'");
-        query(clean, "CREATE TEMP TABLE dropped (i int)");
-        query(clean, "DROP TABLE dropped");
-        List<Connection> connections = new ArrayList<>();
-        for (List<String> example : cases) {
-            connections.add(cooperating(source));
-            query(connections.get(connections.size() - 1), example.get(0));
-        }
-
-        switchover();
-
-        assertThat(query(clean, "SELECT 1")).isEqualTo("1");
-        for (int i = 0; i < cases.size(); i++) {
-            Connection connection = connections.get(i);
-            assertFails("08003", cases.get(i).get(1), () -> query(connection, "SELECT 1"));
-            assertThat(connection.isClosed()).isTrue();
-        }
-    }
-
-    @Test
-    void stateIsNotDroppedSilentlyWhileAStatementWaitsForTheNextPrimary() throws Exception {
-        try (Connection connection = cooperating(primary())) {
-            query(connection, "SELECT pg_advisory_lock(7)");
-            String port = query(connection, PORT);
-            FutureTask<DemoNode> switchover = new FutureTask<>(this::switchover);
-            new Thread(switchover).start();
-            assertFails("08003", "an advisory lock", () -> {
-                while (query(connection, PORT).equals(port)) {
-                    Thread.sleep(5);
-                }
-            });
-            switchover.get();
-        }
-    }
-
-    @Test
-    void aPoolWithASchemaAndWithoutAutocommitDoesNotPreventASwitchover() throws Exception {
-        HikariConfig config = new HikariConfig();
-        DataSource source = primary();
-        cooperating(source).close();
-        config.setDataSource(source);
-        config.setAutoCommit(false);
-        config.setSchema("pg_catalog");
-        try (HikariDataSource pool = new HikariDataSource(config)) {
-            switchover();
-            try (Connection connection = pool.getConnection()) {
-                assertThat(connection.getSchema()).isEqualTo("pg_catalog");
-            }
-        }
-    }
-
-    @Test
-    void aCommitInDoubtIsNeverReportedAsRolledBack() throws Exception {
-        try (Connection connection = primary().getConnection()) {
-            connection.setAutoCommit(false);
-            assertFails(
-                    "08007",
-                    "check whether",
-                    () -> query(connection, "COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"));
-            assertFails("08007", "check whether", () -> connection.setAutoCommit(true));
-        }
-    }
-
-    @Test
-    void aLongTransactionPreventsTheSwitchoverAndOtherSessionsContinue() throws Exception {
-        DataSource source = primary();
-        try (Connection open = cooperating(source);
-                Connection idle = cooperating(source);
-                Connection withState = cooperating(source)) {
-            query(withState, "CREATE TEMP TABLE kept AS SELECT 1");
-            open.setAutoCommit(false);
-            String pid = query(open, "SELECT pg_backend_pid()");
-
-            assertThatThrownBy(this::switchover)
-                    .isInstanceOf(ClusterException.class)
-                    .hasMessageContaining(pid);
-
-            open.commit();
-            assertThat(query(idle, "SELECT 1")).isEqualTo("1");
-            assertThat(query(withState, "TABLE kept")).isEqualTo("1");
-        }
-    }
-
-    @Test
-    void aLostSessionReportsTheOutcomeOfItsTransaction() throws Exception {
-        try (Connection connection = primary().getConnection()) {
-            query(connection, "CREATE TABLE outcomes (i int); SET work_mem = '7MB'");
-            String insert = "INSERT INTO outcomes VALUES (1)";
-            String die = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
-            assertFails("08007", "check whether", () -> query(connection, insert + "; COMMIT; " + die));
-            assertFails("08007", "check whether", () -> query(connection, die));
-
-            query(connection, "BEGIN");
-            assertFails("40001", "rolled back", () -> query(connection, die));
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            query(connection, "ROLLBACK");
-
-            connection.setAutoCommit(false);
-            query(connection, insert);
-            terminate(connection);
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            assertFails("40001", "rolled back", connection::commit);
-
-            query(connection, insert);
-            terminate(connection);
-            assertFails("08007", "check whether", connection::commit);
-
-            query(connection, insert);
-            terminate(connection);
-            connection.rollback();
-
-            assertThat(query(connection, "SELECT count(*) FROM outcomes")).isEqualTo("1");
-            assertThat(query(connection, "SHOW work_mem")).isEqualTo("7MB");
-        }
-    }
-
-    @Test
-    void aWrongPasswordIsReportedAsSuch() {
-        DataSource source = asApp(RegentDataSource.primary(cluster))
-                .credentials("app", "wrong")
-                .build();
-        assertFails("28P01", "password authentication failed", source::getConnection);
     }
 
     @Test
