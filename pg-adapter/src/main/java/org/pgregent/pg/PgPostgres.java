@@ -36,6 +36,7 @@ import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.observe.ClusterIdentityFile;
+import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.HistoryArchiver;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
@@ -173,6 +174,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     public PgClients clients(Runnable waker) {
         return new PgClients(sql, connections, waker);
+    }
+
+    public Diagnostics diagnostics() {
+        return new Diagnostics(sql);
     }
 
     @Override

@@ -1,6 +1,7 @@
 package org.pgregent.dcs.spi;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
@@ -89,6 +90,22 @@ public interface Dcs extends AutoCloseable {
     /** Returns the service registry, if the DCS has one and service registration is enabled in the configuration. */
     default Optional<ServiceRegistry> services() {
         return Optional.empty();
+    }
+
+    /**
+     * A server of the DCS.
+     *
+     * @param serving whether it answers and is part of a quorum
+     * @param embedded whether it runs in this agent's process
+     */
+    record Server(HostPort address, boolean serving, boolean embedded) {}
+
+    /**
+     * Probes the servers of the DCS, so that {@code regentctl health} can report those that are down. No decision depends
+     * on the result. It is empty if the implementation does not know the servers.
+     */
+    default List<Server> servers(Duration timeout) {
+        return List.of();
     }
 
     /**

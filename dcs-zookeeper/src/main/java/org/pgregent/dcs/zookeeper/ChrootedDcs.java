@@ -1,6 +1,7 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -65,6 +66,11 @@ final class ChrootedDcs implements Dcs {
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
         return dcs.watch(keys.stream().map(key -> root + key).collect(Collectors.toUnmodifiableSet()), hint);
+    }
+
+    @Override
+    public List<Server> servers(Duration timeout) {
+        return dcs.servers(timeout);
     }
 
     @Override

@@ -22,7 +22,7 @@ final class Sessions {
     private final Path stateDir;
     private final Duration defaultTtl;
     private final Watches watches;
-    private final Optional<ZooKeeperTls> tls;
+    final Optional<ZooKeeperTls> tls;
     private Session current;
     private boolean leased;
     /** The ID of the session resumed from the previous agent process, until it is granted as a lease. */

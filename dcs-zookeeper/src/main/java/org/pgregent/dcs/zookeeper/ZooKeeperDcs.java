@@ -3,8 +3,10 @@ package org.pgregent.dcs.zookeeper;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import org.apache.zookeeper.CreateMode;
@@ -17,6 +19,7 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
@@ -43,10 +46,18 @@ public final class ZooKeeperDcs implements Dcs {
     private final Watches watches = new Watches();
     private final Sessions sessions;
     private final ReentrantLock granting = new ReentrantLock();
+    private final Optional<HostPort> embedded;
     private final Runnable afterClose;
 
-    /** {@code afterClose} runs at the end of {@link #close}, to stop the embedded server if there is one. */
-    public ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Runnable afterClose) {
+    /** Creates a client without an embedded server. */
+    public ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl) {
+        this(settings, stateDir, ttl, Optional.empty(), () -> {});
+    }
+
+    /** {@code embedded} is the client address of this process's server, and {@code afterClose} stops that server. */
+    ZooKeeperDcs(
+            ZooKeeperSettings settings, Path stateDir, Duration ttl, Optional<HostPort> embedded, Runnable afterClose) {
+        this.embedded = embedded;
         this.settings = settings;
         this.stateDir = stateDir;
         this.sessions = new Sessions(settings, stateDir, ttl, watches);
@@ -220,6 +231,19 @@ public final class ZooKeeperDcs implements Dcs {
             LOG.debug("Not watching {} because the ZooKeeper client is closed", keys, closed);
         }
         return watch;
+    }
+
+    @Override
+    public List<Server> servers(Duration timeout) {
+        List<CompletableFuture<Server>> probes = settings.hosts().stream()
+                .map(host -> CompletableFuture.supplyAsync(
+                        () -> new Server(
+                                host,
+                                ServerStatus.of(host, sessions.tls, timeout) == ServerStatus.SERVING,
+                                embedded.equals(Optional.of(host))),
+                        probe -> new Thread(probe, "zookeeper-probe").start()))
+                .toList();
+        return probes.stream().map(CompletableFuture::join).toList();
     }
 
     @Override

@@ -39,7 +39,12 @@ public final class ZooKeeperProvider implements DcsProvider {
         }
         EmbeddedServerSupervisor supervisor = EmbeddedServerSupervisor.start(embedded.get());
         try {
-            return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), supervisor::close);
+            return new ZooKeeperDcs(
+                    settings,
+                    config.stateDir(),
+                    config.ttl(),
+                    Optional.of(embedded.get().own().client()),
+                    supervisor::close);
         } catch (RuntimeException | Error e) {
             supervisor.close();
             throw e;
@@ -54,7 +59,7 @@ public final class ZooKeeperProvider implements DcsProvider {
     }
 
     private static Dcs client(ZooKeeperSettings settings, DcsConfig config) {
-        ZooKeeperDcs dcs = new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), () -> {});
+        ZooKeeperDcs dcs = new ZooKeeperDcs(settings, config.stateDir(), config.ttl());
         return settings.chroot().isEmpty() ? dcs : new ChrootedDcs(dcs, settings.chroot());
     }
 

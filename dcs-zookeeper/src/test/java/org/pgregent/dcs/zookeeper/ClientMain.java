@@ -36,7 +36,7 @@ public final class ClientMain {
                 Duration.ofMillis(500),
                 false,
                 Optional.empty());
-        try (ZooKeeperDcs dcs = new ZooKeeperDcs(settings, Path.of(args[1]), ttl, () -> {})) {
+        try (ZooKeeperDcs dcs = new ZooKeeperDcs(settings, Path.of(args[1]), ttl)) {
             Lease lease = dcs.grant(ttl, Ensemble.WAIT_TIMEOUT);
             if (!dcs.put(
                             args[3],

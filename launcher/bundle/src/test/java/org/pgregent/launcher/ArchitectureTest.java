@@ -45,6 +45,7 @@ class ArchitectureTest {
     private static final String REST = MAIN + ".rest";
     private static final String REST_CLIENT = REST + ".client";
     private static final String METRICS = REST + ".metrics";
+    private static final String HEALTH = REST + ".health";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
     private static final String SCRATCH = MAIN + ".scratch";
@@ -60,16 +61,17 @@ class ArchitectureTest {
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
             entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN, SECURITY)),
             entry(STATUS, List.of()),
-            entry(METRICS, List.of(STATUS)),
-            entry(REST, List.of(CONFIG, STATUS, METRICS)),
+            entry(HEALTH, List.of(STATUS)),
+            entry(METRICS, List.of(STATUS, HEALTH)),
+            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH)),
             entry(REST_CLIENT, List.of(REST, STATUS)),
-            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, SECURITY, REST, REST_CLIENT, METRICS)),
+            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, SECURITY, REST, REST_CLIENT, METRICS, HEALTH)),
             entry(API, List.of(RUN, SCHEMA)),
             // Packages of the module launcher/ctl.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
             entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, RUN)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
-            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, REST_CLIENT)),
+            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, REST_CLIENT, HEALTH)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
             entry(PROCESS, List.of()),

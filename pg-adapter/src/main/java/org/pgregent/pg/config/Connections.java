@@ -219,7 +219,17 @@ public final class Connections {
     private Connection open(List<HostAndPort> addresses, String database, Properties properties) throws SQLException {
         if (addresses.size() == 1) {
             String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
-            return driver.connect("jdbc:postgresql://" + addresses.get(0) + "/" + path, properties);
+            try {
+                return driver.connect("jdbc:postgresql://" + addresses.get(0) + "/" + path, properties);
+            } catch (SQLException e) {
+                // pgjdbc names the address only if the connection was refused, not after a timeout or a routing error.
+                boolean anonymous = "08001".equals(e.getSQLState())
+                        && !String.valueOf(e.getMessage())
+                                .contains(":" + addresses.get(0).port());
+                throw anonymous && !properties.containsKey("socketFactory")
+                        ? new SQLException(addresses.get(0) + ": " + e.getMessage(), e.getSQLState(), e.getCause())
+                        : e;
+            }
         }
         // Share the timeout, so that a host that drops packets leaves time for the others.
         int share = Math.max(1, Integer.parseInt(properties.getProperty("connectTimeout")) / addresses.size());

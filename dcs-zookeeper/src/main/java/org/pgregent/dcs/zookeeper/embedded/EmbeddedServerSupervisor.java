@@ -242,7 +242,7 @@ public final class EmbeddedServerSupervisor {
     private void logAbstention(DataAwarePeer.Abstention current) {
         if (current.withData().isEmpty()) {
             LOG.info(
-                    "Embedded ZooKeeper server {} has no data and is waiting for the other servers: start servers {}; only if they are permanently lost, run: touch {}",
+                    "Embedded ZooKeeper server {} has no data and is waiting for the other servers: start servers {}, or if they are running, check that all have the same secret and can reach each other's ports; only if they are permanently lost, run: touch {}",
                     settings.id(),
                     current.unreachable(),
                     files.voteOverrideFile());

@@ -321,7 +321,7 @@ public final class Ensemble implements AutoCloseable {
         for (int id : ids) {
             hosts.add(client(id));
         }
-        return new ZooKeeperDcs(settings(hosts), stateDir(node), ttl, () -> {});
+        return new ZooKeeperDcs(settings(hosts), stateDir(node), ttl);
     }
 
     ZooKeeperSettings settings(List<HostPort> hosts) throws DcsException {

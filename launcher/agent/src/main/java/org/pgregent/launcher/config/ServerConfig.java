@@ -59,6 +59,11 @@ public final class ServerConfig {
         apply();
     }
 
+    /** Returns the local configuration as of the last reload. */
+    public synchronized Map<String, Object> localValues() {
+        return local.document().values();
+    }
+
     /** Applies the dynamic configuration. Runs on the agent thread in each HA cycle, before the cycle's actions. */
     public void onCycle(StatusBoard.Cycle cycle) {
         applyDynamic(cycle.settings().postgres().dynamic());

@@ -1,6 +1,7 @@
 package org.pgregent.launcher.plugin;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
@@ -74,6 +75,11 @@ final class PluginDcs implements Dcs {
     @Override
     public Optional<ServiceRegistry> services() {
         return context.run(plugin::services).map(registry -> new PluginServices(registry, context));
+    }
+
+    @Override
+    public List<Server> servers(Duration timeout) {
+        return context.run(() -> plugin.servers(timeout));
     }
 
     @Override

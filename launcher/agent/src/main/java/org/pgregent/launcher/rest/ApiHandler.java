@@ -28,6 +28,7 @@ import org.eclipse.jetty.util.Callback;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.rest.RestApi.Reply;
+import org.pgregent.launcher.rest.health.Health;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -50,6 +51,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final RequestReadTimeout readTimeout;
     private final ExecutorService changes = threads("rest-change");
     private final ExecutorService readers = threads("rest-dcs");
+    private final ExecutorService health = threads("rest-health");
 
     /** POST /failsafe has its own pool, because the calling primary demotes itself if the response is late. */
     private final ExecutorService failsafe = threads("rest-failsafe");
@@ -115,7 +117,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         // Restart the read timeout before completing the response, because Jetty may read the next request immediately.
         Exchange exchange = new Exchange(
                 request, response, Callback.from(() -> readTimeout.startTimer(connection), callback), caller(request));
-        if (onlyFailsafe
+        if (request.getMethod().equals("GET") && exchange.path().startsWith(Health.PATH)) {
+            // The checks take seconds when a machine is lost, and an operator needs them most while the DCS is away.
+            exchange.answerOn(health, () -> read(exchange));
+        } else if (onlyFailsafe
                 && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
         } else if (MODIFYING_METHODS.contains(request.getMethod())) {

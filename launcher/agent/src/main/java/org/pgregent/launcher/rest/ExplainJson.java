@@ -4,6 +4,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.Lsn;
@@ -11,6 +12,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.launcher.rest.health.Finding;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.Kind;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.LeaderChange;
 import org.pgregent.launcher.rest.status.FailsafeStatus;
@@ -28,9 +30,11 @@ final class ExplainJson {
             Optional<Cycle> cycle,
             List<StatusBoard.Change> changes,
             Map<Kind, LeaderChange> leaderChanges,
+            List<Finding> findings,
             long nowNanos) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("name", node.name().value());
+        json.put("version", Agent.OWN_VERSION);
         json.put("state", node.state());
         json.put("role", node.role().patroniName());
         json.put("leads", node.lock());
@@ -57,6 +61,9 @@ final class ExplainJson {
             }
         });
         leaderChanges.forEach((kind, change) -> json.put("last_" + kind.label(), leaderChange(change)));
+        if (!findings.isEmpty()) {
+            json.put("problems", findings.stream().map(Finding::problem).toList());
+        }
         json.put("changes", changes(changes));
         return json;
     }

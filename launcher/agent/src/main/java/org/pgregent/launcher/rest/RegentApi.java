@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.pgregent.core.agent.StatusBoard;
@@ -17,6 +18,7 @@ import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.launcher.rest.RestApi.Reply;
+import org.pgregent.launcher.rest.health.Finding;
 import org.pgregent.launcher.rest.metrics.DecisionCounts;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings;
 import org.pgregent.launcher.rest.metrics.Meters;
@@ -39,7 +41,8 @@ final class RegentApi {
 
     private final StatusBoard board;
     private final Postgres postgres;
-    private final Supplier<Map<String, Object>> drain;
+    private final Map<String, Supplier<Map<String, Object>>> reports;
+    private final Supplier<List<Finding>> findings;
     private final Clock clock;
     private final AccessControl access;
     private final Meters meters;
@@ -48,18 +51,21 @@ final class RegentApi {
     private final EventHub events = new EventHub(EVENT_LISTENERS_MAX);
     private final EventHub topology = new EventHub(TOPOLOGY_LISTENERS_MAX);
 
+    /** @param reports the JSON documents that other components supply, by path */
     RegentApi(
             NodeName name,
             StatusBoard board,
             Postgres postgres,
-            Supplier<Map<String, Object>> drain,
+            Map<String, Supplier<Map<String, Object>>> reports,
+            Supplier<List<Finding>> findings,
             Clock clock,
             AccessControl access,
             Meters meters,
             Function<Cycle, NodeStatus> status) {
         this.board = board;
         this.postgres = postgres;
-        this.drain = drain;
+        this.reports = reports;
+        this.findings = findings;
         this.clock = clock;
         this.access = access;
         this.meters = meters;
@@ -101,15 +107,17 @@ final class RegentApi {
                                 board.last(),
                                 board.changes(),
                                 leaderChanges.last(),
+                                findings.get(),
                                 clock.monotonicNanos()));
             case "/regent/decisions" -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
-            case "/regent/drain" -> Reply.json(200, drain.get());
             case "/regent/source" -> Reply.json(200, Map.of("source", source(status)));
             default ->
-                Reply.text(
-                        404,
-                        "unknown path; use /regent/explain, /regent/decisions, /regent/drain, /regent/source or "
-                                + EVENTS);
+                reports.containsKey(path)
+                        ? Reply.json(200, reports.get(path).get())
+                        : Reply.text(
+                                404,
+                                "unknown path; use /regent/explain, /regent/decisions, /regent/source, "
+                                        + String.join(", ", new TreeSet<>(reports.keySet())) + " or " + EVENTS);
         };
     }
 
@@ -151,7 +159,8 @@ final class RegentApi {
                         decisions.counts(),
                         leaderChanges.last(),
                         meters,
-                        events.listeners()));
+                        events.listeners(),
+                        findings.get()));
         return text.toString();
     }
 }

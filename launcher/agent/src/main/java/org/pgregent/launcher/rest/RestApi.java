@@ -1,6 +1,7 @@
 package org.pgregent.launcher.rest;
 
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -18,6 +19,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.config.RestConfig.ClientCertificates;
+import org.pgregent.launcher.rest.health.Finding;
 import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.launcher.rest.status.NodeStatus;
 
@@ -93,7 +95,8 @@ public final class RestApi {
             StatusBoard board,
             Dcs dcs,
             Postgres postgres,
-            Supplier<Map<String, Object>> drain,
+            Map<String, Supplier<Map<String, Object>>> reports,
+            Supplier<List<Finding>> findings,
             Clock clock,
             HandoverApi handovers,
             ConfigApi configuration,
@@ -105,7 +108,8 @@ public final class RestApi {
                 local.name(),
                 board,
                 postgres,
-                drain,
+                reports,
+                findings,
                 clock,
                 access,
                 meters,

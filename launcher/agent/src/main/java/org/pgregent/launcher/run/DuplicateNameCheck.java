@@ -58,7 +58,7 @@ final class DuplicateNameCheck {
         /** Called before each DCS request, which may block for a long time before it fails. */
         default void beforeRequest() throws ConfigException {}
 
-        default void afterFailure() throws InterruptedException {}
+        default void afterFailure() throws ConfigException, InterruptedException {}
 
         /** Called after the DCS was read. Must close the REST port, or this agent would detect itself as a duplicate. */
         default void afterSuccess() {}

@@ -1,6 +1,7 @@
 package org.pgregent.launcher.run;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
@@ -104,6 +105,11 @@ final class MeasuredDcs implements Dcs {
     @Override
     public Optional<ServiceRegistry> services() {
         return dcs.services();
+    }
+
+    @Override
+    public List<Server> servers(Duration timeout) {
+        return dcs.servers(timeout);
     }
 
     @Override

@@ -151,7 +151,7 @@ public final class Node implements NodeLifecycle {
         }
     }
 
-    /** Starts a REST API that answers only failsafe requests until the DCS is reached. */
+    /** Starts a REST API that answers only failsafe requests and {@code regentctl health} until the DCS is reached. */
     private void startRestEarly() throws ConfigException {
         agent.set(injector.getInstance(Agent.class));
         try {
@@ -179,8 +179,9 @@ public final class Node implements NodeLifecycle {
         }
 
         @Override
-        public void afterFailure() throws InterruptedException {
+        public void afterFailure() throws ConfigException, InterruptedException {
             injector.getInstance(UnmanagedServerCheck.class).stopIfUnguarded();
+            startRestEarly();
         }
 
         @Override

@@ -33,14 +33,18 @@ import org.pgregent.launcher.rest.ConfigApi;
 import org.pgregent.launcher.rest.DcsClusterOperations;
 import org.pgregent.launcher.rest.DrainJson;
 import org.pgregent.launcher.rest.HandoverApi;
+import org.pgregent.launcher.rest.LeaderChangeCauses;
 import org.pgregent.launcher.rest.OperationsApi;
 import org.pgregent.launcher.rest.RestApi;
 import org.pgregent.launcher.rest.client.HttpFailsafe;
 import org.pgregent.launcher.rest.client.HttpPeers;
+import org.pgregent.launcher.rest.health.Health;
+import org.pgregent.launcher.rest.health.NodeChecks;
 import org.pgregent.launcher.rest.metrics.Meters;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
 import org.pgregent.pg.clients.PgClients;
+import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.BootClock;
 
 /** The Guice module that creates the components of one agent, all as singletons. */
@@ -268,22 +272,41 @@ final class Wiring extends AbstractModule {
             LocalNode local,
             Agent agent,
             Dcs dcs,
-            Postgres postgres,
+            PgPostgres postgres,
+            ServerConfig server,
             PgClients clients,
             Clock clock,
-            Peers peers,
+            HttpPeers peers,
             Waker waker,
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
         Supplier<Duration> retryTimeout = agent.statusBoard()::retryTimeout;
         DcsClusterOperations operations =
                 new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
+        Diagnostics diagnostics = postgres.diagnostics();
+        NodeChecks checks = new NodeChecks(
+                local.name(), config.postgres().directories().dataDir(), server::localValues, diagnostics, dcs);
+        Health health = new Health(local.name(), agent.statusBoard(), clock, checks, peers::get);
+        LeaderChangeCauses causes =
+                new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"));
+        agent.statusBoard().onCycle(causes::onCycle);
         return new RestApi(
                 local,
                 agent.statusBoard(),
                 dcs,
                 postgres,
-                () -> DrainJson.of(clients, agent.statusBoard()),
+                Map.of(
+                        Health.PATH,
+                        health::ofCluster,
+                        Health.NODE_PATH,
+                        health::ofNode,
+                        "/regent/drain",
+                        () -> DrainJson.of(clients, agent.statusBoard()),
+                        "/regent/history",
+                        () -> Map.of("timelines", causes.byTimeline()),
+                        "/regent/parameters",
+                        () -> Map.of("names", diagnostics.parameterNames())),
+                health::known,
                 clock,
                 HandoverApi.over(operations, local.shortestTtl()),
                 new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),

@@ -129,7 +129,8 @@ public final class RestFixture {
                 board,
                 dcs,
                 fakePostgres,
-                Map::of,
+                Map.of("/regent/drain", Map::of),
+                List::of,
                 clock,
                 HandoverApi.over(
                         new DcsClusterOperations(writeDcs, layout, peers, clock, board, wakes::incrementAndGet),

@@ -87,7 +87,7 @@ class KubernetesPageIT {
         try (Workload load = new Workload(pods)) {
             PatroniPods.unmount(node);
             DocSection.FROM_SPILO.runOn(node);
-            assertThat(DocSection.FROM_PATRONI.runOn(node)).startsWith("101").contains("All pods are up to date");
+            assertThat(DocSection.FROM_PATRONI.runOn(node)).startsWith("101").contains("All nodes are up to date");
             DocSection.GLIBC.runOn(node);
             load.verify();
             assertThat(pods.sql("show shared_preload_libraries")).containsExactly("pg_stat_statements");

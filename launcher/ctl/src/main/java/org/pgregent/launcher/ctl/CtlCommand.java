@@ -3,6 +3,7 @@ package org.pgregent.launcher.ctl;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterConnector;
 import org.pgregent.launcher.ctl.client.CtlException;
@@ -56,6 +57,21 @@ abstract class CtlCommand implements Callable<Integer> {
 
     ClusterConnector connector() throws CtlException {
         return ctl.connector();
+    }
+
+    /** Returns the agent that can be found without the DCS: the one at --api-url, or the one that the file configures. */
+    Optional<String> nearestAgent(Optional<String> cluster) throws CtlException {
+        ClientConfig config = connector().config();
+        boolean configured =
+                !overridesDcs() && group.isEmpty() && (cluster.isEmpty() || cluster.equals(config.scope()));
+        return connector()
+                .apiUrl()
+                .map(url -> url.replaceFirst("/(patroni/?)?$", ""))
+                .or(() -> config.text("restapi.connect_address")
+                        .or(() -> config.text("restapi.listen"))
+                        .filter(address -> configured)
+                        .map(address ->
+                                (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
     }
 
     Cluster cluster(Optional<String> name) throws CtlException {

@@ -53,6 +53,7 @@ public final class CtlMain {
             "list",
             "topology",
             "watch",
+            "health",
             "explain",
             "history",
             "version",
@@ -165,6 +166,10 @@ public final class CtlMain {
         CommandLine model = new CommandLine(this);
         List<String> named = COMMANDS.stream().filter(arguments::contains).toList();
         (named.isEmpty() ? COMMANDS : named).forEach(name -> model.addSubcommand(name, command(name)));
+        if (arguments.contains(RestartCommand.ROLLING)) {
+            // patronictl's restart requires CLUSTER. A default makes it optional for our own option only.
+            model.setDefaultValueProvider(argument -> argument.paramLabel().equals("CLUSTER") ? "" : null);
+        }
         model.setOut(Terminal.writer(terminal.out()));
         model.setErr(Terminal.writer(terminal.err()));
         model.setColorScheme(CommandLine.Help.defaultColorScheme(terminal.isInteractive() ? Ansi.AUTO : Ansi.OFF));
@@ -182,6 +187,7 @@ public final class CtlMain {
             case "history" -> new HistoryCommand();
             case "version" -> new VersionCommand();
             case "watch" -> new WatchCommand();
+            case "health" -> new HealthCommand();
             case "explain" -> new ExplainCommand();
             case "query" -> new QueryCommand();
             case "switchover" -> new SwitchoverCommand();

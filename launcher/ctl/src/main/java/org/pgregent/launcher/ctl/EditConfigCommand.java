@@ -5,17 +5,23 @@ import com.github.difflib.UnifiedDiffUtils;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.Cluster.SharedConfig;
 import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
 import org.pgregent.launcher.ctl.console.AnsiColors;
 import org.pgregent.launcher.ctl.console.Editor;
 import org.pgregent.launcher.ctl.console.Yamls;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -36,6 +42,7 @@ import picocli.CommandLine.Parameters;
         })
 final class EditConfigCommand extends CtlCommand {
 
+    private static final Logger LOG = LoggerFactory.getLogger(EditConfigCommand.class);
     private static final List<String> PARAMETERS = List.of("postgresql", "parameters");
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
@@ -91,6 +98,7 @@ final class EditConfigCommand extends CtlCommand {
         if (!quiet) {
             showDiff(old.lines().toList(), next.lines().toList());
         }
+        warnOfUnknownParameters(cluster, before.document(), after);
         boolean fromStdin = apply.or(() -> replace).filter("-"::equals).isPresent();
         if (fromStdin && !force) {
             terminal().println("Use --force option to apply changes");
@@ -103,6 +111,40 @@ final class EditConfigCommand extends CtlCommand {
             terminal().println("Configuration changed");
         }
         return 0;
+    }
+
+    /** The agents ignore a misspelled parameter. A name with a dot belongs to an extension that may not be loaded yet. */
+    private void warnOfUnknownParameters(Cluster cluster, Map<String, Object> before, Map<String, Object> after) {
+        List<String> added = parameterNames(after).stream()
+                .filter(name -> !name.contains(".") && !parameterNames(before).contains(name))
+                .toList();
+        try {
+            Optional<String> leader = added.isEmpty()
+                    ? Optional.empty()
+                    : cluster.state().leader().flatMap(Member::api);
+            if (leader.isPresent()
+                    && connector()
+                                    .api()
+                                    .regent(leader.get(), "parameters", "names", MemberApi.SHORT_TIMEOUT)
+                                    .get("names")
+                            instanceof List<?> known
+                    && !known.isEmpty()) {
+                added.stream()
+                        .filter(name -> !known.contains(name.toLowerCase(Locale.ROOT)))
+                        .forEach(name -> terminal()
+                                .printError("Warning: PostgreSQL has no parameter " + name
+                                        + ", so the agents ignore it. Check the spelling; -p " + name
+                                        + "=null removes it."));
+            }
+        } catch (CtlException e) {
+            LOG.debug("The parameter names were not checked: {}", e.getMessage());
+        }
+    }
+
+    private static Set<String> parameterNames(Map<String, Object> config) {
+        return new DynamicConfig(config).section("postgresql").get("parameters") instanceof Map<?, ?> parameters
+                ? ClusterState.withStringKeys(parameters).keySet()
+                : Set.of();
     }
 
     private Optional<String> defaultScope() {

@@ -1,7 +1,7 @@
 package org.pgregent.launcher.ctl;
 
-import java.io.IOException;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -9,10 +9,7 @@ import java.util.Set;
 import java.util.function.Function;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.client.CtlException;
-import org.pgregent.launcher.ctl.client.FailureMessages;
-import org.pgregent.launcher.ctl.client.Member;
-import org.pgregent.launcher.ctl.client.MemberApi.Answer;
-import org.pgregent.launcher.ctl.client.MemberLookup;
+import org.pgregent.launcher.ctl.client.MemberApi;
 import org.pgregent.launcher.ctl.console.Yamls;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -21,7 +18,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "explain",
         description = {
-            "Show the latest decision of a member's agent and the reason for it. Queries the leader by default.",
+            "Show the latest decision of a member's agent and the reason for it. Queries the leader by default, or another member if the leader does not answer.",
             "",
             "Patroni does not support this command; read its log instead."
         },
@@ -62,8 +59,7 @@ final class ExplainCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        String url = url();
-        Map<String, Object> response = fetchExplanation(url);
+        Map<String, Object> response = explanation();
         if (format.isPresent()) {
             terminal()
                     .println(
@@ -109,32 +105,37 @@ final class ExplainCommand extends CtlCommand {
         }
     }
 
-    /** Returns the API URL of the member to query: the one named by --member, else --api-url, else the leader. */
-    private String url() throws CtlException {
-        Optional<String> api = connector().apiUrl();
-        if (api.isPresent() && member.isEmpty()) {
-            return api.get().replaceFirst("/(patroni/?)?$", "");
+    /** Queries the member that --member or --api-url names, else the leader, else any member that answers. */
+    private Map<String, Object> explanation() throws CtlException {
+        if (member.isPresent()) {
+            return fetch(MemberSelection.api(cluster(name)
+                    .state()
+                    .member(member.get())
+                    .orElseThrow(() ->
+                            new CtlException("the cluster has no member " + member.get() + ": see 'regentctl list'"))));
         }
-        Member found = MemberLookup.find(cluster(name).state(), Optional.empty(), member)
-                .orElseThrow(() -> new CtlException(
-                        member.isPresent()
-                                ? "the cluster has no member " + member.get() + ": see 'regentctl list'"
-                                : "the cluster has no leader: specify a member with -m"));
-        return MemberSelection.api(found);
+        Set<String> urls = new LinkedHashSet<>();
+        CtlException failure = new CtlException("the cluster has no members");
+        try {
+            if (connector().apiUrl().isEmpty()) {
+                cluster(name).state().leaderFirst().forEach(each -> each.api().ifPresent(urls::add));
+            }
+        } catch (CtlException dcsIsDown) {
+            failure = dcsIsDown;
+        }
+        nearestAgent(name).ifPresent(urls::add);
+        for (String url : urls) {
+            try {
+                return fetch(url);
+            } catch (CtlException e) {
+                failure = e;
+            }
+        }
+        throw failure;
     }
 
-    private Map<String, Object> fetchExplanation(String url) throws CtlException {
-        try {
-            Answer response = connector().api().get(url + "/regent/explain");
-            return Json.object(response.body())
-                    .filter(document -> response.isOk() && document.containsKey("name"))
-                    .orElseThrow(
-                            () -> new CtlException(
-                                    url + " did not return an explanation, " + response.describe()
-                                            + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
-        } catch (IOException e) {
-            throw new CtlException(url + " is not reachable: " + FailureMessages.of(e));
-        }
+    private Map<String, Object> fetch(String url) throws CtlException {
+        return connector().api().regent(url, "explain", "name", MemberApi.SHORT_TIMEOUT);
     }
 
     private static String leadershipBasis(Map<String, Object> response) {

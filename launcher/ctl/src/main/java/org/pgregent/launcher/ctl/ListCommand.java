@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.MemberApi;
 import org.pgregent.launcher.ctl.console.Format;
 import org.pgregent.launcher.ctl.console.MemberTable;
 import org.pgregent.launcher.ctl.console.RepeatOptions;
@@ -64,7 +65,23 @@ final class ListCommand extends CtlCommand {
                 terminal().println(new MemberTable(cluster(name).state()).list(format, extended));
             }
         });
+        if (terminal().isInteractive() && format == Format.pretty && clusters.size() < 2) {
+            printProblems(nearestAgent(clusters.stream().findFirst()));
+        }
         return 0;
+    }
+
+    /** The table has Patroni's format, in which a lost member or DCS server is invisible. Scripts see no difference. */
+    private void printProblems(Optional<String> agent) {
+        try {
+            if (agent.isPresent()) {
+                HealthCommand.problems(
+                                connector().api().regent(agent.get(), "health", "problems", MemberApi.SHORT_TIMEOUT))
+                        .forEach(terminal()::printError);
+            }
+        } catch (CtlException e) {
+            terminal().printError("This table does not show every problem; run 'regentctl health'.");
+        }
     }
 
     /** Returns the clusters to list. Without arguments this is one empty name, which selects the default cluster. */

@@ -40,7 +40,7 @@ final class MemberSelection {
     static ClusterState showCluster(Terminal terminal, Cluster cluster, String name) throws CtlException {
         ClusterState state = cluster.state();
         if (state.members().isEmpty()) {
-            throw new CtlException(name + " cluster doesn't have any members");
+            throw new CtlException((name.isEmpty() ? state.scope() : name) + " cluster doesn't have any members");
         }
         terminal.println(new MemberTable(state).list(Format.pretty, false));
         return state;

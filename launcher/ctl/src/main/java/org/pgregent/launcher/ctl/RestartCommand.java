@@ -1,6 +1,8 @@
 package org.pgregent.launcher.ctl;
 
 import java.io.IOException;
+import java.time.Duration;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +17,8 @@ import org.pgregent.launcher.ctl.client.Member;
 import org.pgregent.launcher.ctl.client.MemberApi;
 import org.pgregent.launcher.ctl.client.MemberApi.Answer;
 import org.pgregent.launcher.ctl.console.ScheduleParser;
+import org.pgregent.launcher.ctl.rollout.RestartedServers;
+import org.pgregent.launcher.ctl.rollout.Rollout;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -24,16 +28,20 @@ import picocli.CommandLine.Option;
         description = {
             "Restart PostgreSQL on one member after another, now or at a scheduled time. The agents keep running, and no failover occurs.",
             "",
-            "Restarting the primary interrupts writes. To restart all members, restart the standbys, switch over, and then restart the former primary."
+            "Restarting the primary interrupts writes. With --rolling, a switchover takes its place."
         },
         footer = {
             "",
+            "  regentctl restart --rolling                      all members, with a drained switchover",
             "  regentctl restart main --pending                 only members with a pending restart",
             "  regentctl restart main -r replica --force        all standbys, without confirmation",
             "  regentctl restart main node1 --scheduled 2030-01-31T03:00"
         })
 final class RestartCommand extends CtlCommand {
 
+    static final String ROLLING = "--rolling";
+
+    private static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
 
     @Mixin
@@ -69,15 +77,26 @@ final class RestartCommand extends CtlCommand {
                     "Do not wait for the running transactions of poolers and cooperating clients on the primary; they fail. Members that run Patroni reject this option.")
     private boolean noDrain;
 
+    @Option(
+            names = ROLLING,
+            description =
+                    "Restart the standbys one at a time, then switch over, which restarts the former primary. Stop at the first problem. CLUSTER may be omitted.")
+    private boolean rolling;
+
     @Override
     int run() throws CtlException {
-        Cluster cluster = cluster(Optional.of(selection.cluster));
+        if (rolling && (any || scheduled.isPresent() || version.isPresent() || timeout.isPresent())) {
+            throw new CtlException("--rolling cannot be combined with --any, --scheduled, --pg-version or --timeout");
+        }
+        Cluster cluster = cluster(Optional.of(selection.cluster).filter(name -> !name.isEmpty()));
         ClusterState state = MemberSelection.showCluster(terminal(), cluster, selection.cluster);
         List<Member> chosen = selection.select(state);
-        Optional<ScheduledTime> at = time();
+        Optional<ScheduledTime> at = rolling ? Optional.empty() : time();
         if (pending && at.isEmpty()) {
             chosen = chosen.stream()
                     .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
+                    // A standby must have a raised limit, such as max_connections, before its primary has it.
+                    .sorted(Comparator.comparing(Member::leads))
                     .toList();
             if (chosen.isEmpty() && !selection.force) {
                 terminal().println("None of the selected members has a pending restart.");
@@ -85,6 +104,9 @@ final class RestartCommand extends CtlCommand {
             }
         }
         chosen = any ? chosen.stream().limit(1).toList() : chosen;
+        if (rolling) {
+            return restartRolling(cluster, state, chosen);
+        }
         confirm(chosen, at);
         Map<String, Object> body = body(at);
         if (at.isPresent() && state.paused()) {
@@ -95,6 +117,28 @@ final class RestartCommand extends CtlCommand {
             exit = Math.max(exit, restart(member, body, at.isPresent()));
         }
         return exit;
+    }
+
+    private int restartRolling(Cluster cluster, ClusterState state, List<Member> chosen) throws CtlException {
+        if (state.paused()) {
+            throw new CtlException("the cluster is paused: run 'regentctl resume' first");
+        }
+        if (chosen.stream().anyMatch(Member::leads)
+                && state.members().stream().noneMatch(member -> !member.leads() && member.mayLead())) {
+            throw new CtlException("no standby could take over: omit --rolling to restart the primary in place");
+        }
+        confirm(chosen, Optional.empty());
+        RestartedServers servers = new RestartedServers(cluster, connector().api(), state.members(), chosen, !noDrain);
+        new Rollout(servers, terminal()).run(STEP_TIMEOUT, Duration.ofMillis(250));
+        List<String> left = servers.stillPending().stream()
+                .filter(name -> chosen.stream().anyMatch(member -> member.name().equals(name)))
+                .toList();
+        if (!left.isEmpty()) {
+            throw new CtlException(
+                    "a restart is still pending on " + String.join(", ", left)
+                            + ". A lower limit, such as max_connections, takes effect on a standby only after it has on the primary: restart the primary without --rolling, then the standbys");
+        }
+        return 0;
     }
 
     private Optional<ScheduledTime> time() throws CtlException {

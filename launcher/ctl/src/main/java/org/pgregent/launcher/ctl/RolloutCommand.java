@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.rollout.KubectlStatefulSet;
+import org.pgregent.launcher.ctl.rollout.Nodes;
 import org.pgregent.launcher.ctl.rollout.Rollout;
-import org.pgregent.launcher.ctl.rollout.StatefulSet;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -53,10 +53,10 @@ final class RolloutCommand extends CtlCommand {
         List<String> kubectl = new ArrayList<>(List.of("kubectl"));
         namespace.ifPresent(value -> kubectl.add("--namespace=" + value));
         context.ifPresent(value -> kubectl.add("--context=" + value));
-        StatefulSet set = new KubectlStatefulSet(kubectl, name);
-        List<String> outdated = set.pods().stream()
-                .filter(StatefulSet.Pod::outdated)
-                .map(StatefulSet.Pod::name)
+        Nodes set = new KubectlStatefulSet(kubectl, name);
+        List<String> outdated = set.nodes().stream()
+                .filter(Nodes.Node::outdated)
+                .map(Nodes.Node::name)
                 .toList();
         if (!force
                 && !outdated.isEmpty()

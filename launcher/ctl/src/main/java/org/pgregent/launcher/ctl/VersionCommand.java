@@ -9,6 +9,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.FailureMessages;
 import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.MemberApi;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -47,9 +48,23 @@ final class VersionCommand extends CtlCommand {
             return "Patroni " + agent
                     + (status.get("server_version") instanceof Number number
                             ? " PostgreSQL " + postgres(number.longValue())
-                            : "");
+                            : "")
+                    + ownVersion(api);
         } catch (IOException e) {
             return "failed to get version: " + FailureMessages.of(e);
+        }
+    }
+
+    /** Every agent reports Patroni's version, for compatibility, so pgregent's is added to it. */
+    private String ownVersion(String api) {
+        try {
+            return " (pgregent "
+                    + connector()
+                            .api()
+                            .regent(api, "explain", "version", MemberApi.SHORT_TIMEOUT)
+                            .get("version") + ")";
+        } catch (CtlException runsPatroni) {
+            return "";
         }
     }
 

@@ -78,7 +78,7 @@ class OwnCommandsTest {
         CtlInProcess.Result result = newFixture().run("", "explain", "-m", "n1");
         assertThat(result.exit()).isEqualTo(1);
         assertThat(result.stderr())
-                .startsWith("Error: http://127.0.0.1:15501 did not return an explanation")
+                .startsWith("Error: http://127.0.0.1:15501 did not answer /regent/explain")
                 .contains("Patroni");
     }
 

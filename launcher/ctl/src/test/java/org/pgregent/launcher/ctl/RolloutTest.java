@@ -17,8 +17,8 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.console.Terminal;
+import org.pgregent.launcher.ctl.rollout.Nodes;
 import org.pgregent.launcher.ctl.rollout.Rollout;
-import org.pgregent.launcher.ctl.rollout.StatefulSet;
 
 class RolloutTest {
 
@@ -71,7 +71,7 @@ class RolloutTest {
                 .run(Duration.ZERO, Duration.ZERO);
     }
 
-    private static final class FakeSet implements StatefulSet {
+    private static final class FakeSet implements Nodes {
         final List<String> names = List.of("p0", "p1", "p2");
         final Set<String> outdated = new HashSet<>(names);
         final Set<String> streaming = new HashSet<>(Set.of("p0", "p2"));
@@ -81,9 +81,9 @@ class RolloutTest {
         boolean paused;
 
         @Override
-        public List<Pod> pods() {
+        public List<Node> nodes() {
             return names.stream()
-                    .map(name -> new Pod(name, outdated.contains(name), true))
+                    .map(name -> new Node(name, outdated.contains(name), true))
                     .toList();
         }
 
@@ -93,7 +93,7 @@ class RolloutTest {
         }
 
         @Override
-        public void delete(String pod) {
+        public void renew(String pod) {
             steps.add("delete " + pod);
             outdated.remove(pod);
             if (templateWorks) {
@@ -101,6 +101,11 @@ class RolloutTest {
             } else {
                 streaming.remove(pod);
             }
+        }
+
+        @Override
+        public String activity() {
+            return "Replacing";
         }
 
         @Override

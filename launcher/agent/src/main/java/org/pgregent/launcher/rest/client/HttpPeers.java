@@ -92,10 +92,8 @@ public final class HttpPeers implements Peers {
 
     /** Returns the member name that the agent at the URL reports, if any. Blocks for a few seconds at most. */
     public Optional<String> nameAt(String apiUrl) {
-        return request(apiUrl, PROBE_TIMEOUT)
-                .thenCompose(request -> send(tlsClient.client(), request, PROBE_TIMEOUT))
+        return get(apiUrl, PROBE_TIMEOUT)
                 .thenApply(response -> Json.object(response.body()).flatMap(HttpPeers::nameIn))
-                .orTimeout(PROBE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionally(noAnswer -> Optional.empty())
                 .join();
     }
@@ -140,15 +138,19 @@ public final class HttpPeers implements Peers {
     }
 
     private CompletableFuture<PeerAnswer> query(Peer peer, Duration timeout) {
-        TlsClient now = tlsClient;
-        return request(peer.apiUrl(), timeout)
-                .thenCompose(request -> send(now.client(), request, timeout))
+        return get(peer.apiUrl(), timeout)
                 .thenApply(response -> logAndParse(peer, response))
-                .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionally(failure -> {
                     LOG.info("Request failed to {}: GET {} ({})", peer.name(), peer.apiUrl(), reason(failure));
                     return PeerAnswer.unreachable(peer.name());
                 });
+    }
+
+    /** Sends a GET request. The future completes or fails within the timeout. */
+    public CompletableFuture<HttpResponse<String>> get(String url, Duration timeout) {
+        return request(url, timeout)
+                .thenCompose(request -> send(tlsClient.client(), request, timeout))
+                .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS);
     }
 
     /** Sends a JSON POST request. The future completes or fails within the timeout. */

@@ -2,11 +2,13 @@ package org.pgregent.launcher.rest.metrics;
 
 import java.time.Duration;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.SyncState;
+import org.pgregent.launcher.rest.health.Finding;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.Kind;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.LeaderChange;
 import org.pgregent.launcher.rest.metrics.Meters.Meter;
@@ -20,7 +22,8 @@ public final class RegentMetrics {
             Map<String, Long> decisions,
             Map<Kind, LeaderChange> leaderChanges,
             Meters meters,
-            int listeners) {}
+            int listeners,
+            List<Finding> findings) {}
 
     private RegentMetrics() {}
 
@@ -60,6 +63,16 @@ public final class RegentMetrics {
                     Optional.ofNullable(source.leaderChanges().get(kind)));
         }
         text.gauge("pgregent_event_listeners", "Open connections to the event stream.", source.listeners());
+        String health = "pgregent_health";
+        text.metric(health, "gauge", "Result of each health check on this node: 0 ok, 1 warning, 2 critical.");
+        for (Finding.Check check : Finding.Check.values()) {
+            int severity = source.findings().stream()
+                    .filter(finding -> finding.check() == check)
+                    .mapToInt(finding -> finding.critical() ? 2 : 1)
+                    .max()
+                    .orElse(0);
+            text.sample(health, "check", check.label(), Integer.toString(severity));
+        }
     }
 
     private static void loop(MetricsText text, Meter cycles) {

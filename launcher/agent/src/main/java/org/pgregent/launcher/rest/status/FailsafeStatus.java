@@ -15,7 +15,7 @@ public record FailsafeStatus(boolean enabled, boolean member, boolean leads, boo
 
     public static final FailsafeStatus OFF = new FailsafeStatus(false, false, false, false);
 
-    static FailsafeStatus of(Cycle cycle, long nowNanos) {
+    public static FailsafeStatus of(Cycle cycle, long nowNanos) {
         return new FailsafeStatus(
                 cycle.settings().failsafeMode(),
                 cycle.cluster().failsafeMap().names(cycle.node().name()),

@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
 import org.pgregent.launcher.ctl.client.CtlException;
 
 /** Accesses a StatefulSet with kubectl. Commands for the agents run inside a pod, using that pod's credentials. */
-public final class KubectlStatefulSet implements StatefulSet {
+public final class KubectlStatefulSet implements Nodes {
 
     /** Runs regentctl, or else patronictl: during a migration from Patroni, the old pods have only patronictl. */
     private static final String CTL = "exec \"$(command -v regentctl || echo patronictl)\" \"$@\"";
@@ -35,7 +35,7 @@ public final class KubectlStatefulSet implements StatefulSet {
     }
 
     @Override
-    public List<Pod> pods() throws CtlException {
+    public List<Node> nodes() throws CtlException {
         JsonNode set = json(run(List.of("get", "statefulset", name, "-o", "json")));
         if (!set.at("/spec/updateStrategy/type").asText().equals("OnDelete")) {
             throw new CtlException("Kubernetes replaces the pods of " + name
@@ -48,9 +48,9 @@ public final class KubectlStatefulSet implements StatefulSet {
         if (set.at("/status/observedGeneration").asLong() < generation) {
             // Wait for the controller: right after kubectl apply, updateRevision still names the old pod template.
             run(List.of("wait", "statefulset/" + name, "--for=jsonpath={.status.observedGeneration}=" + generation));
-            return pods();
+            return nodes();
         }
-        List<Pod> pods = new ArrayList<>();
+        List<Node> pods = new ArrayList<>();
         for (int index = 0; index < set.at("/spec/replicas").asInt(); index++) {
             int number = set.at("/spec/ordinals/start").asInt() + index;
             pods.add(pod(name + "-" + number, set.at("/status/updateRevision").asText()));
@@ -58,17 +58,17 @@ public final class KubectlStatefulSet implements StatefulSet {
         return pods;
     }
 
-    private Pod pod(String podName, String revision) throws CtlException {
+    private Node pod(String podName, String revision) throws CtlException {
         JsonNode pod = json(run(List.of("get", "pod", podName, "--ignore-not-found", "-o", "json")));
         if (!pod.has("metadata") || pod.path("metadata").has("deletionTimestamp")) {
-            return new Pod(podName, false, false);
+            return new Node(podName, false, false);
         }
         boolean ready = false;
         for (JsonNode condition : pod.at("/status/conditions")) {
             ready |= condition.path("type").asText().equals("Ready")
                     && condition.path("status").asText().equals("True");
         }
-        return new Pod(
+        return new Node(
                 podName,
                 !pod.at("/metadata/labels/controller-revision-hash").asText().equals(revision),
                 ready);
@@ -91,8 +91,13 @@ public final class KubectlStatefulSet implements StatefulSet {
     }
 
     @Override
-    public void delete(String pod) throws CtlException {
+    public void renew(String pod) throws CtlException {
         run(List.of("delete", "pod", pod, "--wait=false"));
+    }
+
+    @Override
+    public String activity() {
+        return "Replacing";
     }
 
     @Override
@@ -103,7 +108,7 @@ public final class KubectlStatefulSet implements StatefulSet {
             String reason = answer.substring(answer.lastIndexOf('\n') + 1);
             // The caller retries a CtlException. Status 412 is temporary: no candidate is eligible yet, for example
             // until a synchronous standby is chosen.
-            throw reason.contains("details: 412") ? new CtlException(reason) : new SwitchoverFailed(reason);
+            throw reason.contains("details: 412") ? new CtlException(reason) : new StepFailed(reason);
         }
     }
 

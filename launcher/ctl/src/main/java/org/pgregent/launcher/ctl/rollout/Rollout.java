@@ -5,22 +5,22 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.console.Terminal;
-import org.pgregent.launcher.ctl.rollout.StatefulSet.Members;
-import org.pgregent.launcher.ctl.rollout.StatefulSet.Pod;
+import org.pgregent.launcher.ctl.rollout.Nodes.Members;
+import org.pgregent.launcher.ctl.rollout.Nodes.Node;
 
-/** Replaces outdated pods, the leader's pod last. Each step rereads the cluster state, in case of a failover. */
+/** Renews outdated nodes, the leader last. Each step rereads the cluster state, in case of a failover. */
 public final class Rollout {
 
-    private final StatefulSet set;
+    private final Nodes set;
     private final Terminal terminal;
     private long lastStep = System.nanoTime();
 
-    public Rollout(StatefulSet set, Terminal terminal) {
+    public Rollout(Nodes set, Terminal terminal) {
         this.set = set;
         this.terminal = terminal;
     }
 
-    /** Returns when all pods are up to date and healthy. Throws if no step succeeds within the timeout. */
+    /** Returns when all nodes are up to date and healthy. Throws if no step succeeds within the timeout. */
     public void run(Duration timeout, Duration pollInterval) throws CtlException {
         String lastReason = "";
         while (true) {
@@ -28,7 +28,7 @@ public final class Rollout {
                 if (!step()) {
                     return;
                 }
-            } catch (StatefulSet.SwitchoverFailed | CtlException.Aborted e) {
+            } catch (Nodes.StepFailed | CtlException.Aborted e) {
                 throw e;
             } catch (CtlException obstacle) {
                 String reason = String.valueOf(obstacle.getMessage());
@@ -45,35 +45,35 @@ public final class Rollout {
         }
     }
 
-    /** Replaces one pod or switches over. Returns false if the rollout is complete; throws if the step has to wait. */
+    /** Renews one node or switches over. Returns false if the rollout is complete; throws if the step has to wait. */
     private boolean step() throws CtlException {
-        List<Pod> pods = set.pods();
-        List<Pod> starting =
-                pods.stream().filter(pod -> !pod.outdated() && !pod.ready()).toList();
+        List<Node> nodes = set.nodes();
+        List<Node> starting =
+                nodes.stream().filter(node -> !node.outdated() && !node.ready()).toList();
         requireNone(starting, "not ready");
-        Pod readyPod =
-                pods.stream().filter(Pod::ready).findFirst().orElseThrow(() -> new CtlException("no pod is ready"));
-        Members members = set.members(readyPod.name());
+        Node readyNode =
+                nodes.stream().filter(Node::ready).findFirst().orElseThrow(() -> new CtlException("no node is ready"));
+        Members members = set.members(readyNode.name());
         if (members.paused()) {
-            throw new CtlException("the cluster is paused, so a new pod would not start PostgreSQL");
+            throw new CtlException("the cluster is paused");
         }
         String leader = members.leader().orElseThrow(() -> new CtlException("the cluster has no running leader"));
-        List<Pod> unhealthy = pods.stream()
-                .filter(pod -> !pod.ready()
-                        || !(pod.name().equals(leader) || members.streaming().contains(pod.name())))
+        List<Node> unhealthy = nodes.stream()
+                .filter(node -> !node.ready()
+                        || !(node.name().equals(leader) || members.streaming().contains(node.name())))
                 .toList();
-        // While any pod is unhealthy, replace only unhealthy standbys; the new template may fix them.
-        Optional<Pod> next = (unhealthy.isEmpty() ? pods : unhealthy)
+        // While any node is unhealthy, renew only unhealthy standbys; the change may fix them.
+        Optional<Node> next = (unhealthy.isEmpty() ? nodes : unhealthy)
                 .stream()
-                        .filter(pod -> pod.outdated() && !pod.name().equals(leader))
+                        .filter(node -> node.outdated() && !node.name().equals(leader))
                         .findFirst();
         if (next.isPresent()) {
-            set.delete(next.get().name());
-            terminal.println("Replacing " + next.get().name());
+            terminal.println(set.activity() + " " + next.get().name());
+            set.renew(next.get().name());
         } else {
             requireNone(unhealthy, "not ready or not streaming");
-            if (pods.stream().noneMatch(Pod::outdated)) {
-                terminal.println("All pods are up to date; the leader is " + leader);
+            if (nodes.stream().noneMatch(Node::outdated)) {
+                terminal.println("All nodes are up to date; the leader is " + leader);
                 return false;
             }
             set.switchOver(leader);
@@ -83,9 +83,9 @@ public final class Rollout {
         return true;
     }
 
-    private static void requireNone(List<Pod> pods, String state) throws CtlException {
-        if (!pods.isEmpty()) {
-            throw new CtlException(pods.get(0).name() + " is " + state);
+    private static void requireNone(List<Node> nodes, String state) throws CtlException {
+        if (!nodes.isEmpty()) {
+            throw new CtlException(nodes.get(0).name() + " is " + state);
         }
     }
 }

@@ -1,0 +1,262 @@
+package org.pgregent.launcher.rest.health;
+
+import static org.pgregent.launcher.rest.health.Finding.size;
+import static org.pgregent.launcher.rest.health.Finding.warning;
+
+import java.io.IOException;
+import java.nio.file.FileStore;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.cert.X509Certificate;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.PostgresView.Slot;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.launcher.rest.health.Finding.Check;
+import org.pgregent.pg.observe.Diagnostics;
+
+/** The checks that only a node itself can make. They query PostgreSQL, the file system and the DCS servers, and may block. */
+public final class NodeChecks {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration ARCHIVE_DELAY_MAX = Duration.ofMinutes(5);
+    private static final int CERTIFICATE_WARNING_DAYS = 30;
+    private static final int CERTIFICATE_CRITICAL_DAYS = 7;
+    private static final int DISK_WARNING_PERCENT = 10;
+    private static final int DISK_CRITICAL_PERCENT = 3;
+    private static final long LAG_MIN = 1 << 20;
+
+    /** The default of wal_keep_size. A slot that retains less WAL costs nothing. */
+    private static final long UNUSED_SLOT_BYTES = 128L << 20;
+
+    private static final long SLOT_BYTES = 1L << 30;
+    private static final Set<String> CERTIFICATE_KEYS =
+            Set.of("certfile", "cafile", "cert", "cacert", "sslcert", "sslrootcert");
+
+    private final NodeName name;
+    private final Path dataDir;
+    private final Supplier<Map<String, Object>> configuration;
+    private final Diagnostics diagnostics;
+    private final Dcs dcs;
+
+    /** @param configuration returns the current local configuration, which names certificate files */
+    public NodeChecks(
+            NodeName name,
+            Path dataDir,
+            Supplier<Map<String, Object>> configuration,
+            Diagnostics diagnostics,
+            Dcs dcs) {
+        this.name = name;
+        this.dataDir = dataDir;
+        this.configuration = configuration;
+        this.diagnostics = diagnostics;
+        this.dcs = dcs;
+    }
+
+    NodeReport run(Optional<Cycle> cycle, Instant now) throws InterruptedException {
+        List<Finding> findings = new ArrayList<>();
+        List<Dcs.Server> servers = dcs.servers(TIMEOUT);
+        findings.addAll(dcsServers(servers));
+        disk(findings);
+        Set<Path> certificates =
+                new TreeSet<>(certificateFiles(configuration.get()).toList());
+        Optional<PostgresView> running = cycle.map(last -> last.node().postgres())
+                .filter(postgres -> postgres.process() == PostgresView.Process.RUNNING);
+        Optional<String> version = Optional.empty();
+        if (running.isPresent()) {
+            findings.addAll(slots(name, running.get()));
+            try {
+                Diagnostics.Server server = diagnostics.server(TIMEOUT);
+                version = Optional.of(server.version());
+                server.certificate().map(dataDir::resolve).ifPresent(certificates::add);
+                archive(name, server).ifPresent(findings::add);
+                findings.addAll(lag(cycle.get(), server.delaysReplay()));
+            } catch (PostgresException e) {
+                findings.add(warning(
+                        Check.LOGIN,
+                        "The agent of %s cannot query PostgreSQL: %s".formatted(name, e.getMessage()),
+                        "Check postgresql.authentication.superuser, pg_hba.conf and the number of connections"));
+            }
+        }
+        certificates.forEach(file -> certificate(name, file, now).ifPresent(findings::add));
+        boolean guarded =
+                cycle.filter(last -> last.node().guard().allowsLeading()).isPresent();
+        if (running.isPresent() && !guarded) {
+            findings.add(warning(
+                    Check.AGENT,
+                    name + " cannot become the leader, because its guard or watchdog does not work",
+                    "Read its log"));
+        }
+        long serving = servers.stream().filter(Dcs.Server::serving).count();
+        boolean hostsOne = servers.stream().anyMatch(server -> server.embedded() && server.serving());
+        return new NodeReport(
+                findings, version, running.isPresent() && guarded, hostsOne && serving - 1 <= servers.size() / 2);
+    }
+
+    /** The text does not name this node, so that the same finding from several members is shown once. */
+    static List<Finding> dcsServers(List<Dcs.Server> servers) {
+        long spare = servers.stream().filter(Dcs.Server::serving).count() - (servers.size() / 2 + 1);
+        return servers.stream()
+                .filter(server -> !server.serving())
+                .map(server -> warning(
+                        Check.DCS_SERVER,
+                        "The DCS server %s is down or has no quorum%s"
+                                .formatted(
+                                        server.address(),
+                                        spare == 0 ? ", and the DCS would not survive another failure" : ""),
+                        "Start it, or the agent that contains it, and check the network"))
+                .toList();
+    }
+
+    private void disk(List<Finding> findings) {
+        Set<FileStore> seen = new HashSet<>();
+        for (Path directory : List.of(dataDir, dataDir.resolve("pg_wal"))) {
+            try {
+                if (Files.exists(directory) && seen.add(Files.getFileStore(directory))) {
+                    FileStore store = Files.getFileStore(directory);
+                    disk(name, directory, store.getTotalSpace() - store.getUnallocatedSpace(), store.getUsableSpace())
+                            .ifPresent(findings::add);
+                }
+            } catch (IOException e) {
+                findings.add(warning(
+                        Check.DISK,
+                        "%s cannot read the free space of %s: %s".formatted(name, directory, e),
+                        "Check the file system"));
+            }
+        }
+    }
+
+    /** Computes the percentage as df does, without the blocks that are reserved for root. */
+    static Optional<Finding> disk(NodeName name, Path directory, long used, long free) {
+        long percent = 100 * free / Math.max(1, used + free);
+        return used + free == 0 || percent >= DISK_WARNING_PERCENT
+                ? Optional.empty()
+                : Optional.of(new Finding(
+                        Check.DISK,
+                        percent < DISK_CRITICAL_PERCENT,
+                        "%s has only %s (%d %%) free in %s".formatted(name, size(free), percent, directory),
+                        "Enlarge the file system or free some space, but never delete files in pg_wal"));
+    }
+
+    static List<Finding> slots(NodeName name, PostgresView postgres) {
+        List<Finding> findings = new ArrayList<>();
+        for (Slot slot : postgres.slots()) {
+            long retained = slot.restartLsn()
+                    .flatMap(start -> postgres.wal().position().map(start::behind))
+                    .orElse(0L);
+            // A standby's slots are copies that no consumer uses.
+            boolean unused = postgres.isPrimary() && !slot.active();
+            if (slot.lost()) {
+                findings.add(warning(
+                        Check.SLOT,
+                        "The replication slot %s on %s has lost its WAL".formatted(slot.name(), name),
+                        "Drop the slot, and initialize its consumer again"));
+            } else if (retained > (unused ? UNUSED_SLOT_BYTES : SLOT_BYTES)) {
+                findings.add(
+                        warning(
+                                Check.SLOT,
+                                "The %sreplication slot %s on %s retains %s of WAL"
+                                        .formatted(unused ? "inactive " : "", slot.name(), name, size(retained)),
+                                "Let its consumer catch up, or drop the slot and remove it from 'slots' with 'regentctl edit-config'"));
+            }
+        }
+        return findings;
+    }
+
+    static Optional<Finding> archive(NodeName name, Diagnostics.Server server) {
+        return server.archiveFails() || server.archiveDelay().compareTo(ARCHIVE_DELAY_MAX) > 0
+                ? Optional.of(warning(
+                        Check.ARCHIVE,
+                        "WAL archiving on %s %s; the oldest file has waited for %d s"
+                                .formatted(
+                                        name,
+                                        server.archiveFails() ? "fails" : "is behind",
+                                        server.archiveDelay().toSeconds()),
+                        "Read PostgreSQL's log and repair archive_command, before pg_wal fills the disk"))
+                : Optional.empty();
+    }
+
+    /** Compares only positions from one query. Those in the DCS are up to loop_wait old, which would look like lag. */
+    static List<Finding> lag(Cycle cycle, boolean delaysReplay) {
+        List<Finding> findings = new ArrayList<>();
+        NodeName name = cycle.node().name();
+        PostgresView postgres = cycle.node().postgres();
+        Lsn position = postgres.wal().position().orElse(Lsn.ZERO);
+        long limit = Math.max(LAG_MIN, cycle.settings().maximumLagOnFailover());
+        for (PostgresView.Replica standby : postgres.replicas()) {
+            long lag = standby.flushed().orElse(position).behind(position);
+            if (lag > limit
+                    && cycle.cluster().members().stream()
+                            .anyMatch(member -> member.name().value().equals(standby.applicationName()))) {
+                findings.add(warning(
+                        Check.LAG,
+                        "%s has not received %s of WAL from %s".formatted(standby.applicationName(), size(lag), name),
+                        "Check its disk and the network"));
+            }
+        }
+        long unapplied = postgres.wal().replayed().orElse(position).behind(position);
+        if (postgres.wal().replayPaused()) {
+            findings.add(
+                    warning(Check.LAG, "WAL replay is paused on " + name, "Run SELECT pg_wal_replay_resume() there"));
+        } else if (unapplied > limit && !delaysReplay) {
+            findings.add(warning(
+                    Check.LAG,
+                    "%s has not replayed %s of WAL".formatted(name, size(unapplied)),
+                    "Check its disk, and look for long queries that conflict with recovery"));
+        }
+        return findings;
+    }
+
+    /** Returns the certificate files of all sections. Some DCS sections also accept other values under these keys. */
+    private static Stream<Path> certificateFiles(Map<?, ?> section) {
+        return section.entrySet().stream()
+                .flatMap(entry -> entry.getValue() instanceof Map<?, ?> nested
+                        ? certificateFiles(nested)
+                        : entry.getValue() instanceof String file
+                                        && CERTIFICATE_KEYS.contains(String.valueOf(entry.getKey()))
+                                ? Stream.of(Path.of(file)).filter(Files::isRegularFile)
+                                : Stream.empty());
+    }
+
+    /** Checks the first certificate of a chain, or the latest one of a file of CAs, which may keep expired ones. */
+    static Optional<Finding> certificate(NodeName name, Path file, Instant now) {
+        try {
+            List<X509Certificate> all = PemFile.read(file).certificates();
+            Instant expiry = all.stream()
+                    .limit(all.get(0).getBasicConstraints() < 0 ? 1 : all.size())
+                    .map(certificate -> certificate.getNotAfter().toInstant())
+                    .max(Comparator.naturalOrder())
+                    .orElseThrow();
+            long days = Duration.between(now, expiry).toDays();
+            return days >= CERTIFICATE_WARNING_DAYS
+                    ? Optional.empty()
+                    : Optional.of(new Finding(
+                            Check.CERTIFICATE,
+                            days < CERTIFICATE_CRITICAL_DAYS,
+                            "The certificate %s on %s %s at %s"
+                                    .formatted(file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
+                            "Renew it, and run 'regentctl reload'"));
+        } catch (IOException e) {
+            return Optional.of(warning(
+                    Check.CERTIFICATE,
+                    "%s cannot check a certificate: %s".formatted(name, e.getMessage()),
+                    "Replace the file"));
+        }
+    }
+}

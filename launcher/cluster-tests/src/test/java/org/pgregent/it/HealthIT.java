@@ -1,0 +1,232 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.zaxxer.hikari.HikariConfig;
+import com.zaxxer.hikari.HikariDataSource;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.pgregent.jdbc.Cluster;
+import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Tests {@code regentctl health}, the causes in {@code history} and the rolling restart on one cluster with an embedded quorum. */
+@Tag("long")
+@Timeout(900)
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SuppressWarnings("try")
+class HealthIT {
+
+    private ClusterHarness harness;
+    private DemoNode primary;
+    private DemoNode standby;
+    private DemoNode other;
+
+    @BeforeAll
+    void start() throws Exception {
+        harness = ClusterHarness.create("health", 3, ClusterHarness.SHORT_TTL)
+                .withDynamic("synchronous_mode", "quorum")
+                .withDynamic(
+                        "postgresql",
+                        Map.of(
+                                "use_pg_rewind",
+                                true,
+                                "parameters",
+                                Map.of("archive_mode", "on", "archive_command", "test ! -e full")))
+                .started();
+    }
+
+    @AfterAll
+    void stop() throws IOException {
+        harness.close();
+    }
+
+    @BeforeEach
+    void awaitHealth() throws Exception {
+        harness.awaitAllStreaming();
+        primary = harness.leader();
+        standby = harness.nodesExcept(primary).get(0);
+        other = harness.nodesExcept(primary).get(1);
+        awaitReport(standby, "status=ok", standby.name() + " or " + other.name());
+    }
+
+    private void awaitReport(DemoNode node, String... fragments) throws Exception {
+        AtomicReference<String> last = new AtomicReference<>("");
+        try {
+            harness.await("a health report with " + List.of(fragments), () -> {
+                last.set(String.valueOf(harness.client().document(node, "/regent/health")));
+                Thread.sleep(300);
+                return Stream.of(fragments).allMatch(last.get()::contains);
+            });
+        } finally {
+            System.out.println(last.get());
+        }
+    }
+
+    /** Repeats the command, because on a busy machine a check can time out, which is a finding too. */
+    private void awaitHealthOutput(DemoNode node, int exit, String pattern, String... options) throws Exception {
+        harness.await("regentctl health to print " + pattern, () -> {
+            CtlProgram.Result result = CtlProgram.viaDcs(
+                    node,
+                    "",
+                    Stream.concat(Stream.of("health"), Stream.of(options)).toArray(String[]::new));
+            System.out.println(result);
+            return result.exit() == exit && result.stdout().matches(pattern);
+        });
+    }
+
+    private String ctl(DemoNode node, int exit, String... arguments) throws Exception {
+        CtlProgram.Result result = CtlProgram.viaDcs(node, "", arguments);
+        System.out.println(result.stdout() + result.stderr());
+        assertThat(result.exit()).as(result.toString()).isEqualTo(exit);
+        return result.stdout() + result.stderr();
+    }
+
+    @Test
+    void aLostMachineIsReportedAndSoIsTheLossOfTheDcs() throws Exception {
+        awaitHealthOutput(
+                primary,
+                0,
+                "If the primary fails now, n\\d or n\\d takes over after about \\d+ s and no commit is lost.\nNo problems were found.\n");
+        assertThat(ctl(primary, 0, "version", "demo"))
+                .containsPattern("n1: Patroni 4.1.5 PostgreSQL \\S+ \\(pgregent ");
+
+        harness.killAgentAndPostgres(other);
+        awaitReport(primary, "absent_member", "the DCS would lose its majority");
+        awaitHealthOutput(
+                other,
+                1,
+                "If the primary fails now, .*\nWARNING: The DCS server %s is down.*\nWARNING: %s is absent.*\nWARNING: The DCS has no majority.*\n"
+                        .formatted(other.at(other.quorum().client()), other.name()));
+        assertThat(ctl(primary, 0, "explain")).contains("The DCS server");
+        assertThat(harness.client().get(primary, "/metrics").orElseThrow().body())
+                .contains("check=\"dcs_server\"} 1", "check=\"absent_member\"} 1", "check=\"disk\"} 0");
+
+        harness.killAgentAndPostgres(standby);
+        awaitReport(primary, "cannot reach the DCS");
+        awaitHealthOutput(primary, 2, "\\{\"status\": \"critical\".*the DCS does not answer.*\n", "-f", "json");
+
+        harness.killAgentAndPostgres(primary);
+        assertThat(ctl(primary, 2, "health")).contains("CRITICAL: No agent reported on the cluster");
+        harness.start(primary);
+        awaitReport(primary, "is waiting for the DCS", "dcs_server");
+        harness.start(standby);
+        harness.start(other);
+    }
+
+    @Test
+    void reportsTheProblemsThatOnlyOneNodeCanSee() throws Exception {
+        Path full = Files.createFile(primary.dataDir().resolve("full"));
+        harness.execute(standby, "SELECT pg_wal_replay_pause()");
+        harness.execute(primary, "SELECT pg_create_physical_replication_slot('forgotten', true)");
+        LogicalSlotsIT.patch(primary, "{\"slots\": {\"forgotten\": {\"type\": \"physical\"}}}");
+        harness.awaitValue(other, "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'forgotten'");
+        for (int segment = 0; segment < 10; segment++) {
+            harness.execute(
+                    primary,
+                    "SELECT txid_current(), pg_logical_emit_message(true, 'fill', ''); SELECT pg_switch_wal()");
+        }
+        awaitReport(
+                other,
+                "WAL archiving on " + primary.name() + " fails",
+                "inactive replication slot forgotten",
+                "WAL replay is paused on " + standby.name());
+        Files.delete(full);
+        harness.execute(standby, "SELECT pg_wal_replay_resume()");
+        LogicalSlotsIT.patch(primary, "{\"slots\": null}");
+    }
+
+    @Test
+    void reportsChangedPasswords() throws Exception {
+        try (Connection open = harness.login(primary);
+                Statement statement = open.createStatement()) {
+            statement.execute(
+                    "SET synchronous_commit = local; ALTER USER postgres PASSWORD 'other'; ALTER USER replicator NOLOGIN");
+            statement.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
+            awaitReport(
+                    other,
+                    "The agent of " + primary.name() + " cannot query PostgreSQL",
+                    standby.name() + " does not stream WAL",
+                    "There is no synchronous standby",
+                    "no standby takes over");
+            statement.execute(
+                    "ALTER USER postgres PASSWORD '" + harness.cluster().password() + "'; ALTER USER replicator LOGIN");
+        }
+    }
+
+    @Test
+    void aRollingRestartFailsNoTransaction() throws Exception {
+        assertThat(ctl(primary, 0, "edit-config", "--force", "-p", "max_connections=120", "-p", "work_mme=8MB"))
+                .containsOnlyOnce("PostgreSQL has no parameter")
+                .contains("no parameter work_mme");
+        awaitReport(primary, "restart of n1, n2, n3");
+        try (Cluster cluster = Cluster.connect(primary.url(""))) {
+            HikariConfig config = new HikariConfig();
+            config.setDataSource(RegentDataSource.primary(cluster)
+                    .database("postgres")
+                    .credentials("postgres", harness.cluster().password())
+                    .maxWait(ClusterHarness.WAIT_TIMEOUT)
+                    .build());
+            try (HikariDataSource pool = new HikariDataSource(config);
+                    JdbcWriters writers = new JdbcWriters(pool)) {
+                writers.awaitCommits(harness);
+                assertThat(ctl(primary, 0, "restart", "--rolling", "--pending", "--force"))
+                        .containsSubsequence(
+                                "Restarting " + standby.name(),
+                                "Restarting " + other.name(),
+                                "Switched over from " + primary.name(),
+                                "All nodes are up to date");
+                writers.awaitCommits(harness);
+                writers.verify("rolling restart", true);
+            }
+        }
+        for (DemoNode node : harness.nodes()) {
+            assertThat(harness.awaitValue(node, "SHOW max_connections")).isEqualTo("120");
+        }
+        assertThat(lastCause(primary)).contains(primary.name() + ": switchover");
+    }
+
+    @Test
+    void historyNamesTheCauseOfAFailoverAndAnOccupiedPortIsNamed() throws Exception {
+        harness.killAgentAndPostgres(primary);
+        assertThat(ctl(standby, 0, "explain")).contains("because");
+        DemoNode next = harness.awaitLeaderOtherThan(primary);
+        harness.await("the history", () -> harness.client()
+                .get(next, "/history")
+                .filter(history -> history.body().endsWith(next.name() + "\"]]"))
+                .isPresent());
+        assertThat(lastCause(next)).contains(primary.name() + " lost the leader key");
+
+        try (ServerSocket occupied = new ServerSocket(primary.postgresPort(), 1, InetAddress.getLoopbackAddress())) {
+            harness.start(primary);
+            harness.awaitInLog(primary, "Address already in use");
+            awaitReport(next, "The state of PostgreSQL on " + primary.name());
+            assertThat(ctl(next, 1, "restart", "demo", "--rolling", "--force"))
+                    .contains("the restart of " + primary.name() + " failed")
+                    .doesNotContain("Switched over");
+        }
+    }
+
+    private String lastCause(DemoNode node) throws Exception {
+        return ctl(node, 0, "history", "--causes", "-f", "tsv")
+                .lines()
+                .reduce((earlier, later) -> later)
+                .orElseThrow();
+    }
+}
