@@ -32,12 +32,12 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * Returns an inflated server count to shorten the connect timeout, which ZooKeeper's client computes as ttl divided by this count. With a count of three, connecting to a powered-off host would take a third of the ttl, and a healthy primary could lose its lease. With a count of six, an attempt takes half of the default {@code retry_timeout}, so there is time to try a second server.
+     * Returns an inflated server count to shorten the connect timeout, which ZooKeeper's client computes as ttl divided by this count. With a count of three, connecting to a powered-off host would take a third of the ttl, and a healthy primary could lose its lease. With a count of six, an attempt takes half of the default {@code retry_timeout}, so there is time to try a second server. A single server gets longer attempts, but not the whole ttl, because one that is starting can accept a connection and never answer it.
      */
     @Override
     public int size() {
         int attempts = (int) Math.min(ATTEMPTS_PER_TTL, ttl.dividedBy(CONNECT_MIN));
-        return hosts.size() == 1 ? 1 : Math.max(hosts.size(), attempts);
+        return Math.max(hosts.size(), hosts.size() == 1 ? attempts / 2 : attempts);
     }
 
     /**

@@ -29,7 +29,7 @@ class OrderedHostsTest {
     }
 
     @Test
-    void aSingleServerGetsTheWholeTtl() {
-        assertThat(attemptTimeout(1, Duration.ofSeconds(30))).isEqualTo(Duration.ofSeconds(30));
+    void aSingleServerGetsAThirdOfTheTtl() {
+        assertThat(attemptTimeout(1, Duration.ofSeconds(30))).isEqualTo(Duration.ofSeconds(10));
     }
 }

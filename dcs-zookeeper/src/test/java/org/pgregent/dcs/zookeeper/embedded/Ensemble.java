@@ -251,7 +251,8 @@ public final class Ensemble implements AutoCloseable {
     }
 
     ServerStatus status(int id) {
-        return ServerStatus.of(client(id), clientTls, Duration.ofSeconds(1));
+        // On a busy machine, a TLS handshake with a new JVM takes seconds, and abandoned ones add to its load.
+        return ServerStatus.of(client(id), clientTls, Duration.ofSeconds(clientTls.isPresent() ? 10 : 1));
     }
 
     public void awaitServing(int... ids) throws InterruptedException {
