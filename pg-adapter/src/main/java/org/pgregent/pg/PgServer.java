@@ -187,7 +187,7 @@ final class PgServer {
             start(settings, role, deadline);
         } else {
             // Reload even if nothing changed: a previous agent may have written the files and died before the reload.
-            reload(deadline);
+            reloadOrRetry(() -> reload(deadline));
             runReloadCallback(settings);
         }
     }
@@ -214,11 +214,13 @@ final class PgServer {
             changes.logChanges(former, deadline);
             reloadStandbyNames(settings, deadline);
         } else if (changed || first || reloadRequested) {
-            changes.logChanges(former, deadline);
-            if (changes.isHbaValid(deadline)) {
-                files.backups().backUpAuthFiles();
-            }
-            reload(deadline);
+            reloadOrRetry(() -> {
+                changes.logChanges(former, deadline);
+                if (changes.isHbaValid(deadline)) {
+                    files.backups().backUpAuthFiles();
+                }
+                reload(deadline);
+            });
         } else {
             LOG.info("No PostgreSQL configuration items changed, nothing to reload.");
         }
@@ -229,6 +231,16 @@ final class PgServer {
             // Throw, so that the agent keeps retrying and applies the user's include files once they are corrected.
             throw new PostgresException("a file included by " + files.conf() + " has an error, so its last valid"
                     + " values are used instead; correct the error that the previous warning names");
+        }
+    }
+
+    /** The files are already written, so without this mark no later HA cycle would see that the reload is missing. */
+    private void reloadOrRetry(ClientGate.ReloadAction reload) throws PostgresException, InterruptedException {
+        try {
+            reload.run();
+        } catch (PostgresException | InterruptedException e) {
+            reconfigured = true;
+            throw e;
         }
     }
 

@@ -29,6 +29,7 @@ import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.config.PgConfig;
 import org.slf4j.LoggerFactory;
 
@@ -100,6 +101,29 @@ class ConfigurationIT {
         assertThat(node.dataDir().resolve("server.conf.backup")).exists();
         assertThat(node.dataDir().resolve("server.base.conf.backup")).exists();
         assertThat(node.dataDir().resolve("pg_hba.conf.backup")).exists();
+    }
+
+    @Test
+    void aReloadThatFailedIsRepeated(@TempDir Path directory) throws Exception {
+        Path broken = directory.resolve("broken");
+        Path script = Files.writeString(
+                directory.resolve("pg_ctl"),
+                "#!/bin/sh\n[ ! -e %s ] && exec %s \"$@\"\n"
+                        .formatted(broken, TestedPostgres.binDir().resolve("pg_ctl")));
+        assertThat(script.toFile().setExecutable(true)).isTrue();
+        PgConfig config = PgFixture.config(directory.resolve("r"), "r", FreePorts.take(), PgFixture.USERS);
+        try (PgFixture server = new PgFixture(PgFixture.withPrograms(config, Map.of("pg_ctl", script.toString())))) {
+            server.primary();
+            PostgresSettings changed = settings(Map.of("work_mem", "9MB"), Map.of());
+            Files.createFile(broken);
+            assertThatThrownBy(() -> server.postgres.applyConfiguration(changed, LONG))
+                    .hasMessageContaining("pg_ctl");
+            Files.delete(broken);
+
+            assertThat(server.view().configuration()).isEmpty();
+            server.postgres.applyConfiguration(changed, LONG);
+            await("the reload", () -> server.query("SHOW work_mem").equals("9MB"));
+        }
     }
 
     @Test
