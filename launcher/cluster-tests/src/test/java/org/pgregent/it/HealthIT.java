@@ -120,7 +120,7 @@ class HealthIT {
 
         harness.killAgentAndPostgres(standby);
         awaitReport(primary, "cannot reach the DCS");
-        awaitHealthOutput(primary, 2, "\\{\"status\": \"critical\".*the DCS does not answer.*\n", "-f", "json");
+        awaitHealthOutput(primary, 2, "\\{\"status\": \"critical\".*only if it can reach the DCS.*\n", "-f", "json");
 
         harness.killAgentAndPostgres(primary);
         assertThat(ctl(primary, 2, "health")).contains("CRITICAL: No agent reported on the cluster");
@@ -168,6 +168,24 @@ class HealthIT {
             statement.execute(
                     "ALTER USER postgres PASSWORD '" + harness.cluster().password() + "'; ALTER USER replicator LOGIN");
         }
+    }
+
+    @Test
+    void theFirstLineMindsSynchronousCommitAndStrictModeIsCriticalWithoutAStandby() throws Exception {
+        LogicalSlotsIT.patch(primary, "{\"postgresql\": {\"parameters\": {\"synchronous_commit\": \"local\"}}}");
+        awaitReport(other, "status=ok", "commits may be lost where synchronous_commit is lowered");
+        LogicalSlotsIT.patch(
+                primary,
+                "{\"synchronous_mode_strict\": true, \"postgresql\": {\"parameters\": {\"synchronous_commit\": null}}}");
+        awaitReport(other, "no commit is lost");
+        try (Connection open = harness.login(primary);
+                Statement statement = open.createStatement()) {
+            statement.execute("SET synchronous_commit = local; ALTER USER replicator NOLOGIN");
+            statement.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
+            awaitReport(other, "status=critical", "so commits wait");
+            statement.execute("ALTER USER replicator LOGIN");
+        }
+        LogicalSlotsIT.patch(primary, "{\"synchronous_mode_strict\": null}");
     }
 
     @Test

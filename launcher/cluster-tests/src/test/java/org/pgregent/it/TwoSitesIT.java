@@ -269,6 +269,18 @@ class TwoSitesIT {
         west.forEach(node -> assertThat(harness.writer(node).acks()).isEmpty());
     }
 
+    @Test
+    void aRollingRestartAlsoRestartsTheStandbyLeader() throws Exception {
+        startEast("sites-rolling", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        start(west);
+        DemoNode leader = awaitReplication(east, west);
+        List<Optional<Long>> before = west.stream().map(harness::postmasterPid).toList();
+        CtlProgram.Result result = CtlProgram.viaDcs(leader, "", "restart", "--rolling", "--force");
+        assertThat(result.exit()).as(result.toString()).isZero();
+        assertThat(west.stream().map(harness::postmasterPid)).doesNotContainAnyElementsOf(before);
+        awaitReplication(east, west);
+    }
+
     /** PostgreSQL would neither advance nor drop the standby's copy, which would retain WAL until the disk is full. */
     @ParameterizedTest(name = "the standby with the copy becomes the standby leader: {0}")
     @ValueSource(booleans = {false, true})

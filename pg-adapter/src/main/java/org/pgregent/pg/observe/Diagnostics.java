@@ -21,7 +21,9 @@ public final class Diagnostics {
                    CASE WHEN current_setting('ssl')::bool THEN current_setting('ssl_cert_file') END,
                    current_setting('recovery_min_apply_delay') <> '0',
                    oldest IS NOT NULL AND last_failed_time > coalesce(last_archived_time, '-infinity'),
-                   extract(epoch FROM now() - oldest)
+                   extract(epoch FROM now() - oldest),
+                   (SELECT setting !~* '^(on|true|yes|1|remote_apply)$' FROM pg_file_settings
+                    WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1)
             FROM pg_stat_archiver,
                  (SELECT min(modification) AS oldest FROM pg_ls_archive_statusdir()
                   WHERE name LIKE '%.ready'
@@ -33,7 +35,8 @@ public final class Diagnostics {
             Optional<String> certificate,
             boolean delaysReplay,
             boolean archiveFails,
-            Duration archiveDelay) {}
+            Duration archiveDelay,
+            boolean lowersSynchronousCommit) {}
 
     private final LocalSql sql;
 
@@ -43,6 +46,7 @@ public final class Diagnostics {
 
     public Server server(Duration timeout) throws PostgresException, InterruptedException {
         return sql.runLong("checking the server", Deadline.in(timeout), statement -> {
+            boolean lowered = LocalSql.text(statement, WalSenders.LOWERED) != null;
             try (ResultSet row = statement.executeQuery(SERVER)) {
                 row.next();
                 return new Server(
@@ -50,7 +54,8 @@ public final class Diagnostics {
                         Optional.ofNullable(row.getString(2)),
                         row.getBoolean(3),
                         row.getBoolean(4),
-                        Duration.ofSeconds((long) row.getDouble(5)));
+                        Duration.ofSeconds((long) row.getDouble(5)),
+                        lowered || row.getBoolean(6));
             }
         });
     }

@@ -46,7 +46,7 @@ public final class WalSenders {
             FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1
             """;
 
-    private static final String LOWERED = """
+    static final String LOWERED = """
             SELECT string_agg(concat_ws(' ', 'role ' || r.rolname, 'database ' || d.datname, c), ', ')
             FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c
                  LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase

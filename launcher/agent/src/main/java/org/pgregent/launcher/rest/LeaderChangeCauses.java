@@ -80,6 +80,10 @@ public final class LeaderChangeCauses {
                 .ifPresent(primary -> {
                     leader = Optional.of(primary);
                     timeline = primary.timeline();
+                    // The same primary has regained the key, so the recorded cause did not end its timeline.
+                    if (byTimeline.remove(timeline.orElseThrow().number()) != null) {
+                        saveLater();
+                    }
                 });
     }
 
@@ -103,7 +107,11 @@ public final class LeaderChangeCauses {
         if (byTimeline.size() > ENTRIES_MAX) {
             byTimeline.pollFirstEntry();
         }
-        // Write on another thread, because a slow disk must not delay a failover.
+        saveLater();
+    }
+
+    /** Writes on another thread, because a slow disk must not delay a failover. */
+    private void saveLater() {
         saved = saved.thenRunAsync(this::save, work -> new Thread(work, "leader-changes").start());
     }
 

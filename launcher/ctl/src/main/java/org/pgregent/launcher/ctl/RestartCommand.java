@@ -2,13 +2,16 @@ package org.pgregent.launcher.ctl;
 
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.ScheduledTime;
+import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.SyncSettings;
+import org.pgregent.core.model.Tags;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
@@ -95,8 +98,6 @@ final class RestartCommand extends CtlCommand {
         if (pending && at.isEmpty()) {
             chosen = chosen.stream()
                     .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
-                    // A standby must have a raised limit, such as max_connections, before its primary has it.
-                    .sorted(Comparator.comparing(Member::leads))
                     .toList();
             if (chosen.isEmpty() && !selection.force) {
                 terminal().println("None of the selected members has a pending restart.");
@@ -106,6 +107,11 @@ final class RestartCommand extends CtlCommand {
         chosen = any ? chosen.stream().limit(1).toList() : chosen;
         if (rolling) {
             return restartRolling(cluster, state, chosen);
+        }
+        if (terminal().isInteractive() && chosen.size() > 1 && chosen.stream().anyMatch(Member::leads)) {
+            terminal()
+                    .printError(
+                            "Note: the members are restarted in the order of the table, including the primary. With --rolling, the standbys are restarted first, and a switchover follows.");
         }
         confirm(chosen, at);
         Map<String, Object> body = body(at);
@@ -126,6 +132,17 @@ final class RestartCommand extends CtlCommand {
         if (chosen.stream().anyMatch(Member::leads)
                 && state.members().stream().noneMatch(member -> !member.leads() && member.mayLead())) {
             throw new CtlException("no standby could take over: omit --rolling to restart the primary in place");
+        }
+        DynamicConfig config = new DynamicConfig(
+                cluster.config().map(Cluster.SharedConfig::document).orElse(Map.of()));
+        SyncSettings sync = Settings.from(config, Duration.ofSeconds(1)).sync();
+        long synchronous = state.members().stream()
+                .filter(member -> !member.leads() && member.mayLead() && !new Tags(member.tags()).noSync())
+                .count();
+        if (sync.isOn() && sync.strict() && synchronous < 2) {
+            terminal()
+                    .printError(
+                            "Warning: synchronous_mode_strict is on and there is no second synchronous standby, so commits wait whenever the standby is down. If it does not start again, they wait until you repair it or turn that mode off.");
         }
         confirm(chosen, Optional.empty());
         RestartedServers servers = new RestartedServers(cluster, connector().api(), state.members(), chosen, !noDrain);

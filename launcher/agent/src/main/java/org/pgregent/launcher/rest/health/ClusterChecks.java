@@ -19,7 +19,9 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.Objection;
 import org.pgregent.launcher.rest.health.Finding.Check;
+import org.pgregent.launcher.rest.health.NodeReport.Fact;
 import org.pgregent.launcher.rest.status.FailsafeStatus;
 
 /** The checks of the cluster as a whole. They use only the last HA cycle and the reports of the members, and do no I/O. */
@@ -79,7 +81,7 @@ final class ClusterChecks {
         if (settings.sync().isOn()
                 && cluster.leader().isPresent()
                 && !cluster.isStandbyCluster()
-                && voters().isEmpty()) {
+                && voters().stream().noneMatch(ClusterChecks::streams)) {
             findings.add(new Finding(
                     Check.SYNCHRONOUS_STANDBY,
                     settings.sync().strict(),
@@ -152,9 +154,7 @@ final class ClusterChecks {
         boolean hasUpstream = leads
                 ? settings.standbyCluster().flatMap(StandbyCluster::source).isPresent()
                 : cluster.leader().isPresent();
-        return hasUpstream
-                        && !member.tags().noStream()
-                        && !member.replicationState().equals(Optional.of("streaming"))
+        return hasUpstream && !member.tags().noStream() && !streams(member)
                 ? Optional.of(warning(
                         Check.REPLICATION,
                         member.name() + " does not stream WAL",
@@ -184,7 +184,8 @@ final class ClusterChecks {
         String failure = "If the " + (cluster.isStandbyCluster() ? "standby leader" : "primary") + " fails now, ";
         String nobody = failure + "no standby takes over, because ";
         if (!cluster.reachable()) {
-            return new Outlook(nobody + "the DCS does not answer"
+            return new Outlook(failure + "a standby takes over only if it can reach the DCS, which "
+                    + cycle.node().name() + " cannot"
                     + (isInFailsafeMode() ? "; failsafe mode keeps the primary running" : ""));
         } else if (cluster.leader().isEmpty()) {
             return new Outlook("The cluster has no leader");
@@ -206,10 +207,7 @@ final class ClusterChecks {
                             "No standby could take over",
                             "Add or repair a standby. 'regentctl explain' shows why each member is not eligible")));
         }
-        if (cluster.leaderMember()
-                .flatMap(this::report)
-                .filter(NodeReport::lastDcsMajority)
-                .isPresent()) {
+        if (leaderHas(Fact.HOLDS_DCS_MAJORITY)) {
             return new Outlook(
                     nobody + "the DCS would lose its majority with that machine",
                     Optional.of(warning(
@@ -222,22 +220,45 @@ final class ClusterChecks {
                         failure,
                         candidates.stream().map(member -> member.name().value()).collect(Collectors.joining(" or ")),
                         settings.ttl().toSeconds(),
-                        cluster.isStandbyCluster()
-                                ? ""
-                                : needed > 0
-                                        ? " and no commit is lost"
-                                        : " and the latest commits may be lost, because replication is asynchronous"));
+                        cluster.isStandbyCluster() ? "" : " and " + loss(needed > 0)));
+    }
+
+    private String loss(boolean synchronous) {
+        if (!synchronous) {
+            return "the latest commits may be lost, because replication is asynchronous";
+        }
+        return leaderHas(Fact.LOWERS_SYNCHRONOUS_COMMIT)
+                ? "commits may be lost where synchronous_commit is lowered"
+                : "no commit is lost";
+    }
+
+    private boolean leaderHas(Fact fact) {
+        return cluster.leaderMember()
+                .flatMap(this::report)
+                .filter(report -> report.facts().contains(fact))
+                .isPresent();
+    }
+
+    private static boolean streams(MemberView member) {
+        return member.isRunning() && member.replicationState().equals(Optional.of("streaming"));
     }
 
     private boolean answers(MemberView member) {
-        return member.isRunning() && report(member).map(NodeReport::mayLead).orElse(true);
+        return member.isRunning()
+                && report(member)
+                        .filter(report -> report.facts().contains(Fact.CANNOT_LEAD))
+                        .isEmpty();
     }
 
+    /** The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag. */
     private boolean isCandidate(MemberView member) {
+        boolean lags = reports.values().stream()
+                .anyMatch(report -> report.lagging().contains(member.name().value()));
         return !cluster.isLeader(member.name())
                 && answers(member)
                 && !cycle.failsafeBars(member.name())
                 && Eligibility.objection(Candidate.of(member), cluster, settings)
+                        .filter(objection -> objection.clause() != Objection.Clause.LAGGING || !streams(member) || lags)
                         .isEmpty()
                 && (cluster.isStandbyCluster() || cluster.bindingSync(settings).isEmpty() || voters().contains(member));
     }

@@ -140,18 +140,14 @@ public final class Health {
         return get.apply(url, MEMBER_TIMEOUT)
                 .thenApply(response -> Json.object(response.body())
                         .flatMap(NodeReport::fromJson)
-                        .orElseGet(() -> new NodeReport(
-                                List.of(Finding.warning(
-                                        Check.AGENT,
-                                        "%s was not checked, because %s returned status %d"
-                                                .formatted(member, url, response.statusCode()),
-                                        "Run 'regentctl health' on that node")),
-                                Optional.empty(),
-                                true,
-                                false)))
+                        .orElseGet(() -> NodeReport.failed(
+                                "%s was not checked, because %s returned status %d"
+                                        .formatted(member, url, response.statusCode()),
+                                "Run 'regentctl health' on that node")))
                 .exceptionally(failure -> NodeReport.failed(
                         "The agent of %s does not answer at %s: %s".formatted(member, url, cause(failure)),
-                        "Check that it runs, and that " + name + " can reach its port"));
+                        "Check that it runs, and that " + name + " can reach its port",
+                        NodeReport.Fact.CANNOT_LEAD));
     }
 
     private static Throwable cause(Throwable failure) {

@@ -12,11 +12,13 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -29,6 +31,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.launcher.rest.health.Finding.Check;
+import org.pgregent.launcher.rest.health.NodeReport.Fact;
 import org.pgregent.pg.observe.Diagnostics;
 
 /** The checks that only a node itself can make. They query PostgreSQL, the file system and the DCS servers, and may block. */
@@ -79,6 +82,12 @@ public final class NodeChecks {
         Optional<PostgresView> running = cycle.map(last -> last.node().postgres())
                 .filter(postgres -> postgres.process() == PostgresView.Process.RUNNING);
         Optional<String> version = Optional.empty();
+        Set<Fact> facts = EnumSet.noneOf(Fact.class);
+        Map<String, Long> lagging = cycle.map(NodeChecks::lagging).orElse(Map.of());
+        lagging.forEach((standby, bytes) -> findings.add(warning(
+                Check.LAG,
+                "%s has not received %s of WAL from %s".formatted(standby, size(bytes), name),
+                "Check its disk and the network")));
         if (running.isPresent()) {
             findings.addAll(slots(name, running.get()));
             try {
@@ -86,7 +95,10 @@ public final class NodeChecks {
                 version = Optional.of(server.version());
                 server.certificate().map(dataDir::resolve).ifPresent(certificates::add);
                 archive(name, server).ifPresent(findings::add);
-                findings.addAll(lag(cycle.get(), server.delaysReplay()));
+                replay(cycle.get(), server.delaysReplay()).ifPresent(findings::add);
+                if (server.lowersSynchronousCommit()) {
+                    facts.add(Fact.LOWERS_SYNCHRONOUS_COMMIT);
+                }
             } catch (PostgresException e) {
                 findings.add(warning(
                         Check.LOGIN,
@@ -105,8 +117,13 @@ public final class NodeChecks {
         }
         long serving = servers.stream().filter(Dcs.Server::serving).count();
         boolean hostsOne = servers.stream().anyMatch(server -> server.embedded() && server.serving());
-        return new NodeReport(
-                findings, version, running.isPresent() && guarded, hostsOne && serving - 1 <= servers.size() / 2);
+        if (hostsOne && serving - 1 <= servers.size() / 2) {
+            facts.add(Fact.HOLDS_DCS_MAJORITY);
+        }
+        if (running.isEmpty() || !guarded) {
+            facts.add(Fact.CANNOT_LEAD);
+        }
+        return new NodeReport(findings, version, facts, List.copyOf(lagging.keySet()));
     }
 
     /** The text does not name this node, so that the same finding from several members is shown once. */
@@ -193,34 +210,41 @@ public final class NodeChecks {
     }
 
     /** Compares only positions from one query. Those in the DCS are up to loop_wait old, which would look like lag. */
-    static List<Finding> lag(Cycle cycle, boolean delaysReplay) {
-        List<Finding> findings = new ArrayList<>();
-        NodeName name = cycle.node().name();
-        PostgresView postgres = cycle.node().postgres();
-        Lsn position = postgres.wal().position().orElse(Lsn.ZERO);
-        long limit = Math.max(LAG_MIN, cycle.settings().maximumLagOnFailover());
-        for (PostgresView.Replica standby : postgres.replicas()) {
+    private static Map<String, Long> lagging(Cycle cycle) {
+        Map<String, Long> lagging = new TreeMap<>();
+        Lsn position = cycle.node().postgres().wal().position().orElse(Lsn.ZERO);
+        for (PostgresView.Replica standby : cycle.node().postgres().replicas()) {
             long lag = standby.flushed().orElse(position).behind(position);
-            if (lag > limit
+            if (lag > lagLimit(cycle)
                     && cycle.cluster().members().stream()
                             .anyMatch(member -> member.name().value().equals(standby.applicationName()))) {
-                findings.add(warning(
-                        Check.LAG,
-                        "%s has not received %s of WAL from %s".formatted(standby.applicationName(), size(lag), name),
-                        "Check its disk and the network"));
+                lagging.put(standby.applicationName(), lag);
             }
         }
-        long unapplied = postgres.wal().replayed().orElse(position).behind(position);
-        if (postgres.wal().replayPaused()) {
-            findings.add(
-                    warning(Check.LAG, "WAL replay is paused on " + name, "Run SELECT pg_wal_replay_resume() there"));
-        } else if (unapplied > limit && !delaysReplay) {
-            findings.add(warning(
+        return lagging;
+    }
+
+    private static long lagLimit(Cycle cycle) {
+        return Math.max(LAG_MIN, cycle.settings().maximumLagOnFailover());
+    }
+
+    private Optional<Finding> replay(Cycle cycle, boolean delaysReplay) {
+        PostgresView.Wal wal = cycle.node().postgres().wal();
+        if (wal.replayPaused()) {
+            return Optional.of(warning(
                     Check.LAG,
-                    "%s has not replayed %s of WAL".formatted(name, size(unapplied)),
-                    "Check its disk, and look for long queries that conflict with recovery"));
+                    "WAL replay is paused on " + name,
+                    wal.insufficientSettings().isPresent()
+                            ? "Restart it, so that its limits match the primary's"
+                            : "Run SELECT pg_wal_replay_resume() there"));
         }
-        return findings;
+        return wal.replayed()
+                .flatMap(replayed -> wal.position().map(replayed::behind))
+                .filter(bytes -> bytes > lagLimit(cycle) && !delaysReplay)
+                .map(bytes -> warning(
+                        Check.LAG,
+                        "%s has not replayed %s of WAL".formatted(name, size(bytes)),
+                        "Check its disk, and look for long queries that conflict with recovery"));
     }
 
     /** Returns the certificate files of all sections. Some DCS sections also accept other values under these keys. */

@@ -4,28 +4,43 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The result of one node's own checks.
  *
  * @param postgres the version of the running PostgreSQL server, such as 17.4
- * @param mayLead whether PostgreSQL runs and a guard could stop it
- * @param lastDcsMajority whether the DCS would lose its majority without the server that is embedded in this agent
+ * @param facts those that affect a failover
+ * @param lagging the standbys of this node that exceed maximum_lag_on_failover
  */
-record NodeReport(List<Finding> findings, Optional<String> postgres, boolean mayLead, boolean lastDcsMajority) {
+record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> facts, List<String> lagging) {
 
-    /** The report of a member that does not answer. */
-    static NodeReport failed(String problem, String remedy) {
+    enum Fact {
+        /** PostgreSQL is not running, no guard could stop it, or the agent does not answer. */
+        CANNOT_LEAD,
+        /** The DCS would lose its majority without the server that is embedded in this agent. */
+        HOLDS_DCS_MAJORITY,
+        /** Some or all commits do not wait until a standby has flushed them. */
+        LOWERS_SYNCHRONOUS_COMMIT
+    }
+
+    /** Returns the report of a member that could not be checked. */
+    static NodeReport failed(String problem, String remedy, Fact... facts) {
         return new NodeReport(
-                List.of(Finding.warning(Finding.Check.AGENT, problem, remedy)), Optional.empty(), false, false);
+                List.of(Finding.warning(Finding.Check.AGENT, problem, remedy)),
+                Optional.empty(),
+                Set.of(facts),
+                List.of());
     }
 
     Map<String, Object> toJson() {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("problems", findings.stream().map(Finding::toJson).toList());
         postgres.ifPresent(version -> json.put("postgres", version));
-        json.put("may_lead", mayLead);
-        json.put("last_dcs_majority", lastDcsMajority);
+        json.put("facts", facts.stream().map(Fact::name).toList());
+        json.put("lagging", lagging);
         return json;
     }
 
@@ -37,8 +52,14 @@ record NodeReport(List<Finding> findings, Optional<String> postgres, boolean may
                                 .map(problem -> Finding.fromJson((Map<?, ?>) problem))
                                 .toList(),
                         Optional.ofNullable(json.get("postgres")).map(Object::toString),
-                        Boolean.TRUE.equals(json.get("may_lead")),
-                        Boolean.TRUE.equals(json.get("last_dcs_majority"))))
+                        Stream.of(Fact.values())
+                                .filter(fact -> texts(json.get("facts")).contains(fact.name()))
+                                .collect(Collectors.toSet()),
+                        texts(json.get("lagging"))))
                 : Optional.empty();
+    }
+
+    private static List<String> texts(Object json) {
+        return json instanceof List<?> list ? list.stream().map(String::valueOf).toList() : List.of();
     }
 }

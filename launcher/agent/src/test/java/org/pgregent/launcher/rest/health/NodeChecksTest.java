@@ -40,11 +40,13 @@ class NodeChecksTest {
     @Test
     void anArchiveCommandThatHangsIsReportedWithoutAFailure() {
         assertThat(NodeChecks.archive(
-                        NAME, new Diagnostics.Server("17.4", Optional.empty(), false, false, Duration.ofMinutes(1))))
+                        NAME,
+                        new Diagnostics.Server("17.4", Optional.empty(), false, false, Duration.ofMinutes(1), false)))
                 .isEmpty();
         assertThat(NodeChecks.archive(
                                 NAME,
-                                new Diagnostics.Server("17.4", Optional.empty(), false, false, Duration.ofMinutes(6)))
+                                new Diagnostics.Server(
+                                        "17.4", Optional.empty(), false, false, Duration.ofMinutes(6), false))
                         .orElseThrow()
                         .problem())
                 .isEqualTo("WAL archiving on n1 is behind; the oldest file has waited for 360 s");

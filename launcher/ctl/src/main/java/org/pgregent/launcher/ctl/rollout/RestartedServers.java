@@ -18,6 +18,7 @@ import org.pgregent.launcher.ctl.client.FailureMessages;
 import org.pgregent.launcher.ctl.client.Member;
 import org.pgregent.launcher.ctl.client.MemberApi;
 import org.pgregent.launcher.ctl.client.MemberApi.Answer;
+import org.pgregent.launcher.run.Node;
 
 /** The PostgreSQL servers of a rolling restart. The members are asked directly, because their keys in the DCS lag. */
 public final class RestartedServers implements Nodes {
@@ -87,7 +88,7 @@ public final class RestartedServers implements Nodes {
         return "Restarting";
     }
 
-    /** The switchover itself stops the leader's PostgreSQL and starts it as a standby. */
+    /** The switchover itself restarts a primary. A standby leader keeps running, and is restarted in the next step. */
     @Override
     public void switchOver(String leader) throws CtlException {
         Answer answer = post(
@@ -97,7 +98,9 @@ public final class RestartedServers implements Nodes {
             String reason = "the switchover from " + leader + " failed, " + answer.describe();
             throw answer.status() == 412 ? new CtlException(reason) : new StepFailed(reason);
         }
-        outdated.remove(leader);
+        if (!"standby_leader".equals(statuses.getOrDefault(leader, Map.of()).get("role"))) {
+            outdated.remove(leader);
+        }
     }
 
     /** Returns the members that reported a pending restart when they were last asked. */
