@@ -36,6 +36,11 @@
       <groupId>net.java.dev.jna</groupId>
       <artifactId>jna</artifactId>
     </dependency>
+    <!-- Issues certificates, for which the JDK has no API. -->
+    <dependency>
+      <groupId>org.bouncycastle</groupId>
+      <artifactId>bcpkix-jdk18on</artifactId>
+    </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-dcs-spi</artifactId>

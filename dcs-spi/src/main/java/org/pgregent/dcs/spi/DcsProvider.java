@@ -55,6 +55,18 @@ public interface DcsProvider {
     }
 
     /**
+     * Makes the running embedded servers accept the server list in the settings, without a restart. A server that the
+     * list omits is removed before this method returns. A new server joins by itself when it is started. The caller is
+     * a client, as for {@link #connectAsClient}, and may repeat the call.
+     *
+     * @return the IDs of the servers that vote
+     * @throws DcsRefusedException if this DCS has no embedded servers, or if they do not accept the list
+     */
+    default Set<Integer> applyServers(DcsConfig config) throws DcsException {
+        throw new DcsRefusedException("the DCS " + name() + " has no embedded servers: use its own tools");
+    }
+
+    /**
      * Validates the settings and the files that they refer to, without starting a server or waiting for the DCS.
      *
      * @throws DcsRefusedException if the configuration is invalid, as for {@link #connect}

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
@@ -11,6 +12,7 @@ import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
+import org.pgregent.dcs.zookeeper.embedded.QuorumMembership;
 
 /** The DCS provider for ZooKeeper, with either an external ensemble or servers embedded in the agents. */
 public final class ZooKeeperProvider implements DcsProvider {
@@ -64,6 +66,14 @@ public final class ZooKeeperProvider implements DcsProvider {
                 .map(EmbeddedSettings::own)
                 .map(own -> List.of(own.peer(), own.election(), own.client()))
                 .orElse(List.of());
+    }
+
+    @Override
+    public Set<Integer> applyServers(DcsConfig config) throws DcsException {
+        Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
+        return embedded.isPresent()
+                ? QuorumMembership.apply(embedded.get(), config.stateDir())
+                : DcsProvider.super.applyServers(config);
     }
 
     /** Validates the configuration without connecting, because {@link #connect} would start the embedded server. */

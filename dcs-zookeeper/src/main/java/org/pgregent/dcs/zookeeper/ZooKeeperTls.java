@@ -101,6 +101,10 @@ public final class ZooKeeperTls {
     }
 
     private static void replace(Path file, Content content) throws IOException, GeneralSecurityException {
+        // A client such as regentctl names a temporary directory that is created only if TLS needs it.
+        Files.createDirectories(
+                file.toAbsolutePath().getParent(),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
         Path next = file.resolveSibling(file.getFileName() + ".new");
         Files.deleteIfExists(next);
         Files.createFile(next, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));

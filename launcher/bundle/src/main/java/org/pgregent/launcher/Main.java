@@ -29,6 +29,11 @@ import org.pgregent.launcher.run.NodeLifecycle;
 import org.pgregent.launcher.run.Signals;
 import org.pgregent.launcher.run.Witness;
 import org.pgregent.launcher.security.AsUser;
+import org.pgregent.launcher.setup.InitCommand;
+import org.pgregent.launcher.setup.InviteCommand;
+import org.pgregent.launcher.setup.JoinCommand;
+import org.pgregent.launcher.setup.RefreshCommand;
+import org.pgregent.launcher.setup.RenewCommand;
 import picocli.CommandLine;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
@@ -51,6 +56,7 @@ import picocli.CommandLine.Spec;
         footer = {
             "",
             "First steps",
+            "  sudo regent init --nodes 3   create a cluster; prints the command to run on the other two machines",
             "  regent demo                  run a temporary three-node cluster on this machine; Ctrl-C removes it",
             "  regent demo --kill-primary   run the demo cluster, kill its primary and show the failover",
             "  regent --generate-sample-config node1.yml      write a sample configuration to edit",
@@ -98,7 +104,7 @@ import picocli.CommandLine.Spec;
             "",
             "Exit codes: 0 success, 1 configuration or other error, 2 invalid command line, 5 log lines were lost."
         },
-        subcommands = {DemoCommand.class, RulesCommand.class, Main.StageCommand.class, WarmUp.class})
+        subcommands = {InitCommand.class, JoinCommand.class, InviteCommand.class, RefreshCommand.class, RenewCommand.class, DemoCommand.class, RulesCommand.class, Main.StageCommand.class, WarmUp.class})
 public final class Main implements Callable<Integer> {
 
     /** The exit code if some log lines could not be written before the process exited. */

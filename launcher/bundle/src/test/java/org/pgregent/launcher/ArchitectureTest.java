@@ -49,6 +49,7 @@ class ArchitectureTest {
     private static final String RUN = MAIN + ".run";
     private static final String SCRATCH = MAIN + ".scratch";
     private static final String SECURITY = MAIN + ".security";
+    private static final String SETUP = MAIN + ".setup";
 
     /** For each package, the other packages of these modules that it may use. */
     private static final Map<String, List<String>> MAY_USE = Map.ofEntries(
@@ -69,11 +70,12 @@ class ArchitectureTest {
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
             entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, RUN)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
-            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, REST_CLIENT)),
+            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST_CLIENT)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
             entry(PROCESS, List.of()),
             entry(LOG, List.of(CONFIG, REST)),
+            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS)),
             entry(DEMO, List.of(PROCESS, SCRATCH, SECURITY)),
             entry(
                     MAIN,
@@ -90,7 +92,8 @@ class ArchitectureTest {
                             LOG,
                             NOTIFY,
                             PROCESS,
-                            SCRATCH)));
+                            SCRATCH,
+                            SETUP)));
 
     @Test
     void everyClassIsInAKnownPackage() {

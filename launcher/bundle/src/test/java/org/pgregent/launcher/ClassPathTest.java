@@ -97,7 +97,7 @@ class ClassPathTest {
         Set<String> jars = classPath(AGENT).keySet();
         assertThat(jars)
                 .contains("ha-core", "pg-adapter", "dcs-spi", "jetty-server")
-                .doesNotContain("picocli", "java-diff-utils", "logback-classic", "jna");
+                .doesNotContain("picocli", "java-diff-utils", "logback-classic", "jna", "bcprov-jdk18on");
         for (DcsModule dcs : DCS_MODULES) {
             assertThat(jars).as("libraries of " + dcs).noneMatch(dcs::marks);
         }

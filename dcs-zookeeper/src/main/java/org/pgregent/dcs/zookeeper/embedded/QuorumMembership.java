@@ -2,12 +2,17 @@ package org.pgregent.dcs.zookeeper.embedded;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import org.apache.zookeeper.KeeperException;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
@@ -18,7 +23,7 @@ import org.slf4j.LoggerFactory;
  * Changes the membership of the running ensemble, one server at a time, to match the configured server list with the
  * highest {@code servers_version}. See {@code docs/adr/0009-growing-the-quorum.md}.
  */
-final class QuorumMembership {
+public final class QuorumMembership {
 
     private static final Logger LOG = LoggerFactory.getLogger(QuorumMembership.class);
 
@@ -184,6 +189,39 @@ final class QuorumMembership {
         } catch (IOException | KeeperException e) {
             logFailure(e);
             return State.PENDING;
+        }
+    }
+
+    /**
+     * Applies the configured list from outside the agents; see {@link org.pgregent.dcs.spi.DcsProvider#applyServers}.
+     * The key store for TLS is written to {@code directory}, because the server's data directory belongs to the agent.
+     */
+    public static Set<Integer> apply(EmbeddedSettings settings, Path directory) throws DcsException {
+        QuorumMembership membership = new QuorumMembership(
+                settings, settings.tls().map(given -> new ZooKeeperTls(given, directory, "membership-tls")));
+        try (QuorumClient client =
+                QuorumClient.connect(settings, membership.tls, settings.clientHosts(), REQUEST_TIMEOUT)) {
+            QuorumView running = client.view();
+            WantedServers wanted = membership.agreeOnList(client, running);
+            if (!wanted.isSameAs(membership.configured)) {
+                throw new DcsRefusedException("the quorum's server list is " + wanted + " and cannot be changed to "
+                        + membership.configured + ": copy the newest list to this node's configuration");
+            }
+            for (int id : running.voters()) {
+                if (!wanted.ids().contains(id)) {
+                    client.change(running, running.without(id));
+                    return running.without(id).voters();
+                }
+            }
+            return running.voters();
+        } catch (KeeperException.NewConfigNoQuorum e) {
+            throw new DcsUnavailableException(
+                    "too few of the servers " + membership.configured.ids() + " are running: start them", e);
+        } catch (IOException | KeeperException e) {
+            throw new DcsIndeterminateException(String.valueOf(e.getMessage()), e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new DcsIndeterminateException("interrupted", e);
         }
     }
 

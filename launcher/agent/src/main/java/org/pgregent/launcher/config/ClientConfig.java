@@ -1,11 +1,15 @@
 package org.pgregent.launcher.config;
 
+import java.io.File;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -27,6 +31,8 @@ public final class ClientConfig {
 
     private static final String NO_DCS =
             "Can not find suitable configuration of distributed configuration store\n" + "Available implementations: ";
+
+    private static Optional<Path> temporary = Optional.empty();
 
     private final Document document;
 
@@ -92,6 +98,17 @@ public final class ClientConfig {
 
     /** Connects to the DCS as a client, without starting an embedded DCS server. */
     public Dcs connect() throws ConfigException, DcsException {
+        LauncherConfig.DcsSection dcs = dcs();
+        return dcs.provider().connectAsClient(forClient(dcs));
+    }
+
+    /** Applies the configured list of embedded DCS servers to the running ones, and returns the IDs that vote. */
+    public Set<Integer> applyServers() throws ConfigException, DcsException {
+        LauncherConfig.DcsSection dcs = dcs();
+        return dcs.provider().applyServers(forClient(dcs));
+    }
+
+    private LauncherConfig.DcsSection dcs() throws ConfigException {
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
         List<String> problems = new ArrayList<>();
         Optional<LauncherConfig.DcsSection> dcs =
@@ -100,12 +117,29 @@ public final class ClientConfig {
             boolean none = DcsKeys.SECTIONS.stream().noneMatch(document.values()::containsKey);
             throw none ? new ConfigException(NO_DCS + catalog.sections()) : new ConfigException(problems);
         }
-        // DcsConfig requires a state directory, but a client keeps no state, so this directory is never created.
-        Path unusedStateDir = Path.of(System.getProperty("java.io.tmpdir"), "regentctl-keeps-nothing");
-        return dcs.get()
-                .provider()
-                .connectAsClient(
-                        new DcsConfig(dcs.get().section(), dcs.get().settings(), "regentctl", unusedStateDir, TTL));
+        return dcs.get();
+    }
+
+    private static DcsConfig forClient(LauncherConfig.DcsSection dcs) {
+        return new DcsConfig(dcs.section(), dcs.settings(), "regentctl", temporaryDirectory(), TTL);
+    }
+
+    /** Names a client's state directory. Only a DCS that needs files creates it, such as ZooKeeper for TLS. */
+    private static synchronized Path temporaryDirectory() {
+        if (temporary.isEmpty()) {
+            // The name is unpredictable, so that another user cannot create the directory first.
+            temporary = Optional.of(Path.of(System.getProperty("java.io.tmpdir"), "regentctl-" + UUID.randomUUID()));
+            Runtime.getRuntime().addShutdownHook(new Thread(ClientConfig::deleteTemporaryFiles));
+        }
+        return temporary.get();
+    }
+
+    /** Deletes the files of this process's DCS connections. Call this before a halt, which skips shutdown hooks. */
+    public static synchronized void deleteTemporaryFiles() {
+        temporary.map(Path::toFile).ifPresent(directory -> {
+            Stream.ofNullable(directory.listFiles()).flatMap(Stream::of).forEach(File::delete);
+            directory.delete();
+        });
     }
 
     /** Omits the values, which include passwords. */

@@ -66,6 +66,11 @@ final class PluginProvider implements DcsProvider {
     }
 
     @Override
+    public Set<Integer> applyServers(DcsConfig config) throws DcsException {
+        return context.call(() -> plugin.applyServers(config));
+    }
+
+    @Override
     public void check(DcsConfig config) throws DcsException {
         context.call(() -> {
             plugin.check(config);

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.ctl;
 
+import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
@@ -52,6 +53,10 @@ abstract class CtlCommand implements Callable<Integer> {
 
     boolean overridesDcs() {
         return ctl.overridesDcs();
+    }
+
+    Optional<Path> configFile() throws CtlException {
+        return ctl.file();
     }
 
     ClusterConnector connector() throws CtlException {

@@ -10,6 +10,7 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.source.ConfigSource;
 import org.pgregent.launcher.ctl.client.ClusterConnector;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.HttpMemberApi;
@@ -38,6 +39,7 @@ import picocli.CommandLine.ScopeType;
             "  regentctl --api-url http://10.0.0.1:8008 list",
             "                                          use any member's REST API; needs no access to the DCS",
             "By default, regentctl reads $PATRONICTL_CONFIG_FILE or ~/.config/patroni/patronictl.yaml, and PATRONI_* variables.",
+            "Without any of them, it reads the local agent's configuration in /etc/pgregent.",
             "",
             "Most commands that change the cluster ask for confirmation. In scripts, use --force to skip it.",
             "To get help on a command:                 regentctl switchover --help",
@@ -70,12 +72,16 @@ public final class CtlMain {
             "show-config",
             "edit-config",
             "remove",
+            "remove-node",
             "demote-cluster",
             "promote-cluster",
             "check",
             "completion");
 
     private static final String DEFAULT_FILE = ".config/patroni/patronictl.yaml";
+
+    /** The directory from which the systemd unit reads the agent's configuration. */
+    private static final Path AGENT_DIRECTORY = Path.of("/etc/pgregent");
 
     @Option(
             names = {"-c", "--config-file"},
@@ -117,6 +123,7 @@ public final class CtlMain {
         RestRequests.allowHostHeader();
         int code = run(arguments);
         System.out.flush();
+        ClientConfig.deleteTemporaryFiles();
         // Return normally if possible: halt() takes 0.3 s if a DCS client's thread is blocked in a system call.
         if (code != 0 || hasOtherNonDaemonThreads()) {
             // Halt to skip the DCS clients' slow shutdown. That is safe because regentctl holds no lease or key.
@@ -195,6 +202,7 @@ public final class CtlMain {
             case "flush" -> new FlushCommand();
             case "edit-config" -> new EditConfigCommand();
             case "remove" -> new RemoveCommand();
+            case "remove-node" -> new RemoveNodeCommand();
             case "demote-cluster" -> new DemoteClusterCommand();
             case "promote-cluster" -> new PromoteClusterCommand();
             case "check" -> new CheckCommand();
@@ -241,7 +249,7 @@ public final class CtlMain {
     }
 
     /** Returns the configuration file. An explicitly specified file must exist; the default file is optional. */
-    private Optional<Path> file() throws CtlException {
+    Optional<Path> file() throws CtlException {
         Optional<Path> named = configFile.or(() -> Optional.ofNullable(environment.get("PATRONICTL_CONFIG_FILE"))
                 .filter(text -> !text.isBlank())
                 .map(Path::of));
@@ -249,8 +257,27 @@ public final class CtlMain {
             throw new CtlException("Provided config file " + named.get()
                     + " not existing or no read rights. Check the -c/--config-file parameter");
         }
-        return named.or(() -> Optional.of(Path.of(System.getProperty("user.home", "/"), DEFAULT_FILE))
+        Optional<Path> file = named.or(() -> Optional.of(Path.of(System.getProperty("user.home", "/"), DEFAULT_FILE))
                 .filter(Files::isReadable));
+        // The local agent's credentials must not be sent to a cluster that the user has specified in another way.
+        boolean specified =
+                overridesDcs() || environment.keySet().stream().anyMatch(name -> name.startsWith("PATRONI_"));
+        return file.isPresent() || specified ? file : localAgent();
+    }
+
+    private static Optional<Path> localAgent() throws CtlException {
+        if (!Files.isDirectory(AGENT_DIRECTORY)) {
+            return Optional.empty();
+        }
+        if (!Files.isReadable(AGENT_DIRECTORY)) {
+            throw new CtlException("this user may not read the agent's configuration in " + AGENT_DIRECTORY
+                    + ": run regentctl with sudo or as postgres, or specify -c, --dcs-url or --api-url");
+        }
+        try {
+            return ConfigSource.files(AGENT_DIRECTORY).isEmpty() ? Optional.empty() : Optional.of(AGENT_DIRECTORY);
+        } catch (ConfigException e) {
+            throw new CtlException(e.getMessage());
+        }
     }
 
     /** Provides the version line: the Patroni version that the agents report, and the version of pgregent. */

@@ -43,7 +43,8 @@ class CtlReferenceTest {
             | `regentctl --api-url http://10.0.0.1:8008 list` | Any member's REST API; no DCS access is needed |
 
             Without `-c`, `-d` or `--api-url`, `regentctl` reads the file named by `PATRONICTL_CONFIG_FILE`, or else
-            `~/.config/patroni/patronictl.yaml`. `PATRONI_…` variables override the file. Changes are sent to the
+            `~/.config/patroni/patronictl.yaml`. `PATRONI_…` variables override the file. If there is neither a file
+            nor a variable, it reads the local agent's configuration in `/etc/pgregent`. Changes are sent to the
             members' REST API, with the credentials from `ctl.authentication` or `restapi.authentication` and the
             certificates from the `ctl` section. Only `remove`, and requesting a switchover when no member responds,
             need direct DCS access.

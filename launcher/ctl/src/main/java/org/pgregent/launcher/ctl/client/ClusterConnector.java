@@ -55,7 +55,7 @@ public final class ClusterConnector implements AutoCloseable {
         return new DcsCluster(scope, group, dcs(), config.basePath(scope));
     }
 
-    private Dcs dcs() throws CtlException {
+    Dcs dcs() throws CtlException {
         if (dcs.isEmpty()) {
             try {
                 dcs = Optional.of(dcsOpener.open());

@@ -1,0 +1,147 @@
+package org.pgregent.launcher.setup;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.source.YamlDocument;
+import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.security.AsUser;
+
+/** A PostgreSQL server that Debian's tools manage, such as {@code 15/main}, which installing PostgreSQL creates. */
+record DebianServer(int version, String name, int port, boolean running, Path dataDir) {
+
+    /** Parameters that name files of this machine, or that the node's own configuration sets. */
+    private static final Pattern LOCAL_PARAMETERS = Pattern.compile("ssl|ssl_(cert|key)_file|stats_temp_directory");
+
+    /** Returns the server that uses this port, or will use it after the next boot. */
+    static Optional<DebianServer> onPort(int port) throws IOException, InterruptedException {
+        List<DebianServer> found = new ArrayList<>();
+        for (String line : SetupCommand.execute("pg_lsclusters", "--no-header").split("\n")) {
+            String[] fields = line.split(" +");
+            if (fields.length > 5 && fields[0].matches("\\d+") && fields[2].equals(Integer.toString(port))) {
+                DebianServer server = new DebianServer(
+                        Integer.parseInt(fields[0]), fields[1], port, fields[3].startsWith("online"), Path.of(fields[5]));
+                if (server.running || Files.readAllLines(server.startConf()).stream().map(String::strip).anyMatch("auto"::equals)) {
+                    found.add(server);
+                }
+            }
+        }
+        return found.stream().max(Comparator.comparing(DebianServer::running));
+    }
+
+    private Path startConf() {
+        String root = System.getenv().getOrDefault("PG_CLUSTER_CONF_ROOT", "/etc/postgresql");
+        return Path.of(root, Integer.toString(version), name, "start.conf");
+    }
+
+    /** Returns whether the running server has no database, role or relation that a user has created. */
+    boolean isEmpty() throws IOException, InterruptedException {
+        // 16384 is the first object ID that initdb does not use.
+        return sql("SELECT count(*) FROM (SELECT oid FROM pg_database UNION ALL SELECT oid FROM pg_roles"
+                        + " UNION ALL SELECT oid FROM pg_class) AS objects WHERE oid >= 16384")
+                .equals("0");
+    }
+
+    /** Runs statements as postgres. They are passed on standard input, because they may contain passwords. */
+    private String sql(String statements) throws IOException, InterruptedException {
+        AsUser.Result result = SetupCommand.postgres().run(
+                List.of("env", "LC_ALL=C", "psql", "--cluster", toString(), "-XqAtw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse", "postgres"),
+                statements.getBytes(StandardCharsets.UTF_8));
+        if (result.code() != 0) {
+            throw new SetupException("could not query the PostgreSQL server " + this + " on port " + port + ": "
+                    + result.output().strip() + ". Make 'sudo -u postgres psql' work, or use another --port");
+        }
+        return result.output().strip();
+    }
+
+    /** The settings of an existing server: those of its node's {@code postgresql} section, and those for the DCS. */
+    record Settings(Map<String, Object> local, Map<String, Object> shared) {}
+
+    /** Reads the running server's settings with {@code regent --generate-config}, which must run as postgres. */
+    Settings settings(Node node, ClusterSettings cluster) throws IOException, InterruptedException {
+        if (!sql("SELECT pg_is_in_recovery()").equals("f")) {
+            throw new SetupException("the PostgreSQL server " + this + " is a standby: adopt its primary instead");
+        }
+        AsUser.Result result = SetupCommand.postgres().run(
+                Jvm.command(Jvm.ownClassPath(), "--generate-config", "--dsn", "user=postgres dbname=postgres port=" + port),
+                new byte[0]);
+        Document document;
+        try {
+            if (result.code() != 0 || !(YamlDocument.read(result.output()) instanceof Map<?, ?> generated)) {
+                throw new SetupException("could not read the settings of " + this + ": " + result.output().strip());
+            }
+            document = Document.of(Document.strings(generated), "");
+        } catch (YamlDocument.Malformed e) {
+            throw new SetupException("the output of 'regent --generate-config' " + e.getMessage());
+        }
+        Map<String, Object> existing = section(document, "postgresql");
+        Map<String, Object> parameters = section(document, "bootstrap", "dcs", "postgresql", "parameters");
+        parameters.putAll(section(document, "postgresql", "parameters"));
+        if (parameters.containsKey("hba_file") || parameters.containsKey("ident_file")) {
+            throw new SetupException("hba_file or ident_file of " + this + " is not in the directory of postgresql.conf:"
+                    + " move it there, so that the agent can manage it");
+        }
+        parameters.keySet().removeIf(LOCAL_PARAMETERS.asMatchPredicate());
+        List<Object> hba = new ArrayList<>(List.of(
+                "hostssl all " + cluster.superuser().name() + " all scram-sha-256", NodeFiles.replicationRule(cluster)));
+        hba.addAll((List<?>) existing.getOrDefault("pg_hba", List.of()));
+        Map<String, Object> shared = NodeFiles.ordered("postgresql", NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters));
+        // The agent would drop the replication slots that it does not know.
+        shared.put("ignore_slots", sql("SELECT slot_name FROM pg_replication_slots").lines().map(slot -> Map.of("name", slot)).toList());
+
+        Map<String, Object> local = new LinkedHashMap<>();
+        String listen = sql("SHOW listen_addresses").replace(" ", "");
+        List<String> addresses = List.of(listen.split(","));
+        if (!listen.isEmpty()) {
+            boolean covered = addresses.stream().anyMatch(List.of("*", "0.0.0.0", node.address())::contains);
+            local.put("listen", (covered ? "" : node.address() + ",") + listen + ":" + port);
+        }
+        Optional.ofNullable(existing.get("config_dir")).ifPresent(directory -> local.put("config_dir", directory));
+        return new Settings(local, shared);
+    }
+
+    private static Map<String, Object> section(Document document, String... path) {
+        return Document.strings((Map<?, ?>) document.at(List.of(path)).orElse(Map.of()));
+    }
+
+    /** Creates the agent's roles, or sets their passwords if an earlier attempt has created them. */
+    void createRoles(ClusterSettings cluster) throws IOException, InterruptedException {
+        // The first settings keep the passwords out of the server log, whatever logging is configured.
+        sql("""
+                SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
+                SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
+                SET pg_stat_statements.track_utility = off; SET password_encryption = 'scram-sha-256';
+                BEGIN;
+                SELECT 'CREATE ROLE ' || name FROM unnest(ARRAY['%1$s', '%3$s']) AS name WHERE to_regrole(name) IS NULL \\gexec
+                ALTER ROLE %1$s LOGIN SUPERUSER PASSWORD '%2$s';
+                ALTER ROLE %3$s LOGIN REPLICATION PASSWORD '%4$s';
+                COMMIT;
+                """.formatted(cluster.superuser().name(), cluster.superuser().password(), cluster.replication().name(), cluster.replication().password()));
+    }
+
+    /** Stops the server and keeps Debian from starting it at boot. Its data directory is not changed. */
+    void disable() throws IOException, InterruptedException {
+        // The directory belongs to postgres, so root must not follow a symbolic link in it.
+        AsUser.Result result = SetupCommand.postgres().shell("sed -i 's/^[[:space:]]*auto/manual/' \"$1\"", new byte[0], startConf().toString());
+        if (result.code() != 0) {
+            throw new SetupException("could not change " + startConf() + " to manual: " + result.output().strip());
+        }
+        if (running) {
+            SetupCommand.execute("pg_ctlcluster", Integer.toString(version), name, "stop");
+        }
+    }
+
+    @Override
+    public String toString() {
+        return version + "/" + name;
+    }
+}

@@ -1,0 +1,321 @@
+package org.pgregent.launcher.setup;
+
+import java.io.IOException;
+import java.net.ServerSocket;
+import java.security.GeneralSecurityException;
+import java.security.KeyFactory;
+import java.security.MessageDigest;
+import java.security.PublicKey;
+import java.security.spec.X509EncodedKeySpec;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.launcher.config.ClientConfig;
+import org.pgregent.launcher.ctl.client.Cluster;
+import org.pgregent.launcher.ctl.client.ClusterConnector;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.HttpMemberApi;
+import org.pgregent.launcher.ctl.client.ServerList;
+import picocli.CommandLine.Option;
+
+/**
+ * The inviter's side of the join protocol. Background threads only authenticate connections. All other work happens in
+ * the caller's thread.
+ */
+final class Invitation implements AutoCloseable {
+
+    private static final int UNAUTHENTICATED_MAX = 32;
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
+
+    /** The options of the commands that invite machines. */
+    static final class Options {
+        @Option(
+                names = "--join-port",
+                paramLabel = "PORT",
+                description = "The port on which this command waits for the other machines. Default: ${DEFAULT-VALUE}.")
+        int port = 8007;
+
+        @Option(
+                names = "--expires",
+                paramLabel = "MINUTES",
+                description = "How long the token is valid. Default: ${DEFAULT-VALUE}.")
+        int minutes = 30;
+    }
+
+    /** A check that throws to reject a node. */
+    interface Admission {
+        void check(Node node) throws IOException;
+    }
+
+    /** A condition for the end of the startup. */
+    interface Goal {
+        boolean isReached(ClusterState state) throws CtlException;
+    }
+
+    private record Guest(Channel channel, Channel.Hello hello) {
+        Node node() {
+            return hello.node();
+        }
+    }
+
+    private final Authority ca;
+    private final ClusterSettings settings;
+    private final Token token;
+    private final ServerSocket server;
+    private final Semaphore unauthenticated = new Semaphore(UNAUTHENTICATED_MAX);
+    private final BlockingQueue<Guest> arrivals = new LinkedBlockingQueue<>();
+    private final List<Guest> guests = new ArrayList<>();
+    private String progress = "";
+
+    Invitation(String address, Options options, Authority ca, ClusterSettings settings)
+            throws GeneralSecurityException, IOException {
+        if (options.minutes < 1 || options.port < 1 || options.port > 65535) {
+            throw new SetupException("--expires " + options.minutes + " or --join-port " + options.port
+                    + " is invalid: use at least 1 minute, and a port from 1 to 65535");
+        }
+        this.ca = ca;
+        this.settings = settings;
+        this.token = Token.create(new HostPort(address, options.port), ca.certificate(), Duration.ofMinutes(options.minutes));
+        this.server = Channel.listen(token.inviter(), ca);
+    }
+
+    private static void inBackground(Runnable work) {
+        Thread thread = new Thread(work, "invitation");
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    private void accept() {
+        try {
+            while (true) {
+                unauthenticated.acquireUninterruptibly();
+                Channel channel = new Channel(server.accept());
+                inBackground(() -> authenticate(channel));
+            }
+        } catch (IOException closed) {
+            // The invitation is over.
+        }
+    }
+
+    private void authenticate(Channel channel) {
+        try {
+            Channel.Hello hello = channel.receiveHello();
+            // Constant-time comparison, against timing attacks.
+            if (!MessageDigest.isEqual(token.secret(), hello.secret())) {
+                System.out.println("Rejected a wrong token from " + channel.peer() + ".");
+                channel.fail("the token is wrong or belongs to an earlier invitation: copy the newest one");
+            } else if (token.isExpired()) {
+                channel.fail(expired());
+            } else {
+                arrivals.add(new Guest(channel, hello));
+            }
+        } catch (IOException e) {
+            channel.fail("the request is invalid: install the same version of pgregent on all machines");
+        } finally {
+            unauthenticated.release();
+        }
+    }
+
+    private String expired() {
+        return "the token expired at " + token.expiry() + ": run 'regent init' or 'regent invite' again";
+    }
+
+    /**
+     * Prints the token and waits until {@code count} machines have passed all checks. A machine that fails a check or
+     * disconnects does not use the token up.
+     */
+    List<Node> gather(int count, List<HostPort> ownEndpoints, Admission admission)
+            throws IOException, InterruptedException {
+        if (count > 0) {
+            inBackground(this::accept);
+            System.out.println("On " + (count == 1 ? "the other machine" : "each of the other " + count + " machines")
+                    + ", run:\n\n    sudo regent join " + token.text() + "\n\nThe token is valid until " + token.expiry()
+                    + ". Whoever joins with it receives the cluster's secrets.\nOther users of a machine can see a"
+                    + " command line; if it has any, run 'sudo regent join' and paste the token.");
+        }
+        while (guests.size() < count) {
+            if (token.isExpired()) {
+                throw new SetupException(expired() + ". Nothing was changed");
+            }
+            Guest guest = arrivals.poll(1, TimeUnit.SECONDS);
+            // This report also detects machines that have left, before the new one is compared with them.
+            report("Waiting for the other machines: " + guests.size() + " of " + count + " have joined.");
+            if (guest != null) {
+                admit(guest, ownEndpoints, admission);
+            }
+        }
+        return nodes();
+    }
+
+    private List<Node> nodes() {
+        return guests.stream().map(Guest::node).toList();
+    }
+
+    private void admit(Guest guest, List<HostPort> ownEndpoints, Admission admission) {
+        Node node = guest.node();
+        try {
+            admission.check(node);
+            node.requireNewIn(Node.serversOf(nodes()));
+            List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
+            nodes().forEach(other -> mustReach.addAll(other.endpoints()));
+            guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
+            Channel.requireReachable(token.inviter().host(), node.endpoints());
+            guests.add(guest);
+            System.out.println(node.name() + " (" + node.address() + ") has joined" + (node.witness() ? " as a witness." : "."));
+        } catch (IOException e) {
+            System.out.println(node.name() + " could not join: " + Channel.describe(e));
+            guest.channel().fail(Channel.describe(e));
+        }
+    }
+
+    /** Shows the text on all machines if it is new, and forgets the machines that have disconnected. */
+    private void report(String text) {
+        if (!text.equals(progress)) {
+            progress = text;
+            System.out.println(text);
+        }
+        for (Guest guest : List.copyOf(guests)) {
+            try {
+                guest.channel().request(new Channel.Progress(text));
+            } catch (IOException e) {
+                System.out.println("'regent join' on " + guest.node().name() + " has exited.");
+                guest.channel().close();
+                guests.remove(guest);
+            }
+        }
+    }
+
+    /** Sends the secrets and certificates. The machines write their files, and delete them unless {@link #start} follows. */
+    void install(ServerList servers) throws GeneralSecurityException, IOException {
+        for (Guest guest : guests) {
+            PublicKey key = KeyFactory.getInstance("EC").generatePublic(new X509EncodedKeySpec(guest.hello().publicKey()));
+            try {
+                guest.channel().request(NodeFiles.installation(guest.node(), key, ca, settings, servers));
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + " could not write its files: " + Channel.describe(e)
+                        + ". Nothing was changed; repeat the commands on all machines");
+            }
+        }
+    }
+
+    /** Lets the machines start their agents. A failure on one does not stop the others, which it would leave waiting. */
+    void start() {
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(new Channel.Start());
+            } catch (IOException e) {
+                guest.channel().close();
+            }
+        }
+    }
+
+    /** Shows the members' states on all machines until the goal is reached, and then how to use the cluster. */
+    void awaitCluster(ClientConfig config, ServerList servers, Goal goal)
+            throws IOException, CtlException, InterruptedException {
+        for (Guest guest : guests) {
+            try {
+                guest.channel().receive(Channel.Ready.class);
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + " did not start its agent: " + Channel.describe(e)
+                        + ". The other nodes keep their configuration and wait for it");
+            }
+        }
+        String api = "https://" + config.text("restapi.connect_address").orElseThrow();
+        Cluster cluster = new ClusterConnector(config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
+                .cluster(Optional.empty(), Optional.empty());
+        report("The agents are starting. Ctrl-C now stops only this display.");
+        for (long since = System.nanoTime(); System.nanoTime() - since < START_TIMEOUT.toNanos(); Thread.sleep(500)) {
+            refuseLateArrivals();
+            String text = progress;
+            try {
+                ClusterState state = cluster.state();
+                if (goal.isReached(state)) {
+                    finish(summary(state, servers, api));
+                    return;
+                }
+                if (!state.members().isEmpty()) {
+                    text = "  " + state.members().stream()
+                            .map(member -> member.name() + ": " + member.text("state").orElse("starting"))
+                            .collect(Collectors.joining(", "));
+                }
+                // Cloning a large database and replaying its WAL may take any time.
+                since = text.contains("creating replica") ? System.nanoTime() : since;
+            } catch (CtlException notYet) {
+                // The REST API answers only after the quorum has formed.
+            }
+            report(text);
+        }
+        throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes()
+                + " minutes. The agents keep trying; 'journalctl -u pgregent' on each node shows what they wait for");
+    }
+
+    private void refuseLateArrivals() {
+        for (Guest late = arrivals.poll(); late != null; late = arrivals.poll()) {
+            System.out.println("Rejected " + late.node().name() + " (" + late.channel().peer() + "): the token is used up.");
+            late.channel().fail("all invited machines have already joined: to add this one, run 'regent invite' on a"
+                    + " node. If you did not expect that, check the node names in 'regentctl list'");
+        }
+    }
+
+    private String summary(ClusterState state, ServerList servers, String api) {
+        String roles = servers.servers().stream()
+                .map(each -> each.name() + " " + state.member(each.name())
+                        .map(member -> member.leads() ? "primary" : "standby")
+                        .orElse(each.witness() ? "witness" : "DOWN"))
+                .collect(Collectors.joining(", "));
+        String hosts = state.members().stream()
+                .flatMap(member -> member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
+                .collect(Collectors.joining(","));
+        return """
+
+                %s is up: %s.
+                %s
+
+                  Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=require
+                  REST API:  %s/cluster
+                  On a node: sudo -u postgres psql
+                             sudo regentctl list
+
+                The password of %s is in %s, and the CA certificate for clients is %s.
+                'sudo regent renew' renews a node's certificate, which is valid for five years.""".formatted(
+                        settings.scope(),
+                        roles,
+                        servers.tolerance(),
+                        hosts,
+                        api,
+                        settings.superuser().name(),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.NODE),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.CA_CERTIFICATE));
+    }
+
+    private void finish(String summary) {
+        System.out.println(summary);
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(new Channel.Done(summary));
+            } catch (IOException e) {
+                // The cluster is up, even if this machine no longer displays it.
+            }
+        }
+    }
+
+    /** Tells the machines why the invitation has failed. */
+    void fail(Exception cause) {
+        guests.forEach(guest -> guest.channel().fail(SetupCommand.describe(cause)));
+    }
+
+    @Override
+    public void close() throws IOException {
+        server.close();
+        refuseLateArrivals();
+        guests.forEach(guest -> guest.channel().close());
+    }
+}

@@ -1,0 +1,185 @@
+package org.pgregent.launcher.setup;
+
+import static java.util.Map.entry;
+
+import java.io.IOException;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.security.GeneralSecurityException;
+import java.security.PrivateKey;
+import java.security.PublicKey;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.source.YamlText;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.ServerList;
+
+/** Generates the files of a node's configuration directory. */
+final class NodeFiles {
+
+    static final String NODE = "node.yml";
+    static final String BOOTSTRAP = "bootstrap.yml";
+    static final String CA_CERTIFICATE = "ca.crt";
+    static final String CA_KEY = "ca.key";
+    static final String CERTIFICATE = "node.crt";
+    static final String KEY = "node.key";
+
+    /**
+     * A node's directories.
+     *
+     * @param config the directory from which the agent will read these files
+     * @param base the parent of the agent's other directories
+     * @param adopted further settings of the {@code postgresql} section, which describe an existing server
+     */
+    record Layout(Path config, Path base, Path bin, Path data, Map<String, Object> adopted) {
+        Path quorum() {
+            return base.resolve("quorum");
+        }
+    }
+
+    private static final Map<String, String> COMMENTS = Map.ofEntries(
+            entry("scope", "the cluster name"),
+            entry("name", "this node's name"),
+            entry("regent.witness", "this node only votes in the quorum and runs no PostgreSQL"),
+            entry("regent.minimum_ttl", "allows a ttl below Patroni's minimum of 20 s"),
+            entry("zookeeper.embedded.id", "this node's entry in " + ServerList.FILE),
+            entry("zookeeper.embedded.secret", "the same on all nodes"),
+            entry("zookeeper.embedded.cert", "'regent renew' renews it without a restart"),
+            entry("restapi.authentication.password", "for requests that change the cluster; the same on all nodes"),
+            entry("postgresql.listen", "a comma-separated list of addresses, and the port"),
+            entry("postgresql.connect_address", "the address that other nodes and clients use"),
+            entry("postgresql.authentication.superuser.password", "the same on all nodes"),
+            entry("postgresql.authentication.replication.password", "the same on all nodes"),
+            entry("bootstrap.dcs.ttl", "seconds after which a lost primary is replaced"),
+            entry("bootstrap.dcs.synchronous_mode", "a commit waits for one standby, if any is available"),
+            entry("bootstrap.dcs.failsafe_mode", "the primary outlasts a DCS outage if it reaches all members"),
+            entry("bootstrap.dcs.postgresql.use_pg_rewind", "a former primary rejoins without a new base backup"),
+            entry("bootstrap.dcs.postgresql.pg_hba", "the whole of pg_hba.conf, on all nodes"));
+
+    private NodeFiles() {}
+
+    static Channel.Install installation(Node node, PublicKey key, Authority ca, ClusterSettings settings, ServerList servers)
+            throws GeneralSecurityException, IOException {
+        return new Channel.Install(
+                settings.neededBy(node),
+                servers.text(),
+                Authority.pem(ca.certificate()),
+                Authority.pem(ca.key()),
+                Authority.pem(ca.issue(node, key)));
+    }
+
+    /** Returns the files' contents by name. The agent's own file is last, because it cannot start without that. */
+    static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout) throws CtlException {
+        ServerList servers = ServerList.parse(install.servers());
+        Map<String, String> files = new LinkedHashMap<>();
+        files.put(CA_CERTIFICATE, install.caCertificate());
+        files.put(CA_KEY, install.caKey());
+        files.put(CERTIFICATE, install.certificate());
+        files.put(KEY, Authority.pem(key));
+        files.put(ServerList.FILE, servers.text());
+        files.put(NODE, """
+                # The settings of this node. After a change, run 'systemctl reload pgregent'. Settings of the whole cluster,
+                # such as PostgreSQL parameters and pg_hba, are in the DCS: change them with 'regentctl edit-config'.
+                """ + yaml(node(node, servers.find(node.name()).orElseThrow().id(), install.settings(), layout)));
+        return files;
+    }
+
+    private static Map<String, Object> node(Node node, int id, ClusterSettings settings, Layout layout) {
+        String ca = layout.config().resolve(CA_CERTIFICATE).toString();
+        String certificate = layout.config().resolve(CERTIFICATE).toString();
+        String key = layout.config().resolve(KEY).toString();
+        Map<String, Object> document = ordered("scope", settings.scope(), "name", node.name());
+        document.put("regent", node.witness() ? Map.of("witness", true) : Map.of("minimum_ttl", 5));
+        Map<String, Object> embedded = ordered("id", id, "data_dir", layout.quorum().toString(), "secret", settings.quorumSecret());
+        embedded.putAll(ordered("cacert", ca, "cert", certificate, "key", key));
+        document.put("zookeeper", Map.of("embedded", embedded));
+        if (node.witness()) {
+            return document;
+        }
+        String rest = node.at(Node.REST_PORT).toString();
+        Map<String, Object> restapi = ordered("listen", rest, "connect_address", rest, "authentication", credentials(settings.rest()));
+        restapi.putAll(ordered("cafile", ca, "certfile", certificate, "keyfile", key));
+        document.put("restapi", restapi);
+
+        String address = node.at(node.port()).toString();
+        Map<String, Object> postgresql = ordered("listen", address, "connect_address", address);
+        postgresql.put("data_dir", layout.data().toString());
+        postgresql.put("bin_dir", layout.bin().toString());
+        postgresql.put("pgpass", layout.base().resolve("pgpass").toString());
+        postgresql.putAll(layout.adopted());
+        Map<String, Object> superuser = credentials(settings.superuser());
+        Map<String, Object> replication = credentials(settings.replication());
+        // Only nodes have a certificate from this CA. Clients older than PostgreSQL 15 cannot verify an IP address.
+        Stream.of(superuser, replication).forEach(user -> user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca)));
+        postgresql.put("authentication", ordered("superuser", superuser, "replication", replication));
+        postgresql.put("parameters", ordered("ssl", "on", "ssl_cert_file", certificate, "ssl_key_file", key));
+        document.put("postgresql", postgresql);
+        return document;
+    }
+
+    private static Map<String, Object> credentials(ClusterSettings.User user) {
+        return ordered("username", user.name(), "password", user.password());
+    }
+
+    /**
+     * Returns the first node's bootstrap section. The other nodes have none, so they can never create a cluster in place
+     * of an adopted database.
+     *
+     * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
+     */
+    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted) {
+        // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
+        Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 2, "retry_timeout", 3);
+        dcs.putAll(ordered("synchronous_mode", "quorum", "failsafe_mode", true));
+        List<String> hba = List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
+        dcs.put("postgresql", ordered("use_pg_rewind", true, "pg_hba", hba));
+        Map<String, Object> bootstrap = ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
+        if (adopted.isEmpty()) {
+            // Every machine has the locale C.UTF-8, so a standby can always open the databases.
+            bootstrap.put("initdb", List.of("data-checksums", Map.of("encoding", "UTF8"), Map.of("locale", "C.UTF-8"), Map.of("auth", "scram-sha-256")));
+        }
+        return "# These settings are used once, to create the cluster. Later changes need 'regentctl edit-config'.\n"
+                + yaml(Map.of("bootstrap", bootstrap));
+    }
+
+    static String replicationRule(ClusterSettings settings) {
+        return "hostssl replication " + settings.replication().name() + " all scram-sha-256";
+    }
+
+    private static String yaml(Map<String, Object> document) {
+        return YamlText.of(document, path -> COMMENTS.getOrDefault(path, ""));
+    }
+
+    static Map<String, Object> ordered(Object... keysAndValues) {
+        Map<String, Object> map = new LinkedHashMap<>();
+        for (int i = 0; i < keysAndValues.length; i += 2) {
+            map.put((String) keysAndValues[i], keysAndValues[i + 1]);
+        }
+        return map;
+    }
+
+    /** Creates a file that at first only its owner can read. */
+    static void create(Path file, String content) throws IOException {
+        try (FileChannel channel = FileChannel.open(
+                file,
+                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE, StandardOpenOption.SYNC),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+            Channels.newOutputStream(channel).write(content.getBytes(StandardCharsets.UTF_8));
+        }
+    }
+
+    /** Lets the agent and PostgreSQL read a file, but not change it. */
+    static void shareWithPostgres(Path file) throws IOException {
+        Files.setAttribute(file, "posix:group", file.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName("postgres"));
+        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
+    }
+}

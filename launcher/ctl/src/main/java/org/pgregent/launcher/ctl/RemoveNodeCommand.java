@@ -1,0 +1,63 @@
+package org.pgregent.launcher.ctl;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
+import org.pgregent.launcher.ctl.client.QuorumAdmin;
+import org.pgregent.launcher.ctl.client.ServerList;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "remove-node",
+        description = {
+            "Remove a stopped or lost node from a cluster that 'regent init' created.",
+            "",
+            "Run this command as root on a node that remains. It removes the node's embedded ZooKeeper server from the quorum. No"
+                    + " agent is restarted, the primary does not change, and no data is deleted."
+        },
+        footer = {"", "  n3$ sudo systemctl disable --now pgregent", "  n1$ sudo regentctl remove-node n3"})
+final class RemoveNodeCommand extends CtlCommand {
+
+    @Parameters(paramLabel = "NODE", description = "The name of the node or witness.")
+    private String name;
+
+    @Option(names = "--force", description = "Do not ask for confirmation.")
+    private boolean force;
+
+    @Override
+    int run() throws CtlException {
+        Path directory = configFile()
+                .filter(file -> Files.isDirectory(file) && !overridesDcs())
+                .orElseThrow(() -> new CtlException("remove-node changes a node's configuration directory: run it on a"
+                        + " node of the cluster, without --api-url and --dcs-url"));
+        QuorumAdmin quorum = new QuorumAdmin(connector(), directory);
+        ServerList servers = quorum.refresh();
+        ServerList.Server server = servers.find(name)
+                .orElseThrow(() -> new CtlException(
+                        name + " is not a node of this cluster, or is already removed. The nodes are " + servers.names()));
+        if (connector().config().text("name").equals(Optional.of(name))) {
+            throw new CtlException(name + " is this node: run the command on a node that remains");
+        }
+        ClusterState state = cluster(Optional.empty()).state();
+        Optional<Member> running = state.member(name);
+        if (running.isPresent()) {
+            throw new CtlException(name + " is still a member: "
+                    + (running.get().leads() ? "run 'regentctl switchover', because it is the leader, then " : "")
+                    + "run 'systemctl disable --now pgregent' on " + name + ", and wait until 'regentctl list' omits it");
+        }
+        ServerList next = servers.without(server);
+        terminal().println("The nodes " + next.names() + " remain. " + next.tolerance());
+        if (!force && !terminal().confirm("Remove " + name + " (" + server.host() + ")?")) {
+            throw new CtlException.Aborted();
+        }
+        quorum.change(next);
+        terminal().println(name + " is removed. Its machine still has its data and the cluster's secrets: erase it.");
+        terminal().println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
+        return 0;
+    }
+}
