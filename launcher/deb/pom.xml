@@ -165,6 +165,22 @@
                   <dst>/usr/share/bash-completion/completions/regentctl</dst>
                 </data>
                 <data>
+                  <src>${project.basedir}/src/node.yml.sample</src>
+                  <type>file</type>
+                  <dst>/etc/pgregent/node.yml.sample</dst>
+                  <conffile>true</conffile>
+                </data>
+                <data>
+                  <src>${root}/docs</src>
+                  <type>directory</type>
+                  <mapper>
+                    <type>perm</type>
+                    <prefix>/usr/share/doc/pgregent</prefix>
+                    <filemode>644</filemode>
+                    <dirmode>755</dirmode>
+                  </mapper>
+                </data>
+                <data>
                   <src>${root}/LICENSE</src>
                   <type>file</type>
                   <dst>/usr/share/doc/pgregent/copyright</dst>

@@ -32,11 +32,15 @@ import org.pgregent.launcher.scratch.Scratch;
 @Timeout(1200)
 class SetupIT {
 
+    /** The script lengthens the ttl, because other tests load the machine. SetupInContainersIT tests the real value. */
     private static final String SYSTEMCTL = """
             #!/bin/sh
             case $1 in
             show) echo LoadState=loaded ;;
-            enable) setsid setpriv --reuid postgres --regid postgres --init-groups "$REGENT" "$MACHINE/etc" >>"$MACHINE/agent.log" 2>&1 </dev/null & ;;
+            enable)
+                [ ! -e "$MACHINE/etc/bootstrap.yml" ] ||
+                    sed -i 's/ ttl: 9/ ttl: 30/; s/retry_timeout: 3/retry_timeout: 10/' "$MACHINE/etc/bootstrap.yml"
+                cd / && HOME=$MACHINE/lib setsid setpriv --reuid postgres --regid postgres --init-groups "$REGENT" "$MACHINE/etc" >>"$MACHINE/agent.log" 2>&1 </dev/null & ;;
             esac
             """;
 
@@ -217,6 +221,7 @@ class SetupIT {
         witness.succeeds();
 
         assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept")).isEqualTo("42|7MB");
+        assertThat(n2.sql("SHOW data_directory")).endsWith("/ha");
         assertThat(n1.sql("SELECT slot_name FROM pg_replication_slots")).contains("backup");
         assertThat(n1.home.resolve("debian/" + version() + "/main/start.conf")).content().containsPattern("(?m)^manual");
         assertThat(n2.base.resolve("main/PG_VERSION")).exists();

@@ -19,7 +19,7 @@ import org.pgregent.dcs.testkit.WaitTimedOut;
 /** A running command such as {@code regent init}, whose output a test reads while it waits. */
 record SetupProcess(Process process, Path output) {
 
-    private static final Duration TIMEOUT = Duration.ofMinutes(6);
+    private static final Duration TIMEOUT = Duration.ofMinutes(8);
 
     static SetupProcess start(Path directory, List<String> command, Map<String, String> environment, String input) throws IOException {
         Path output = Files.createTempFile(directory, "command-", ".log");

@@ -58,11 +58,12 @@ class PackageIT {
         for (String file : List.of(
                 "usr/share/pgregent/pgregent.jar",
                 "usr/share/man/man1/regent.1",
+                "usr/share/doc/pgregent/getting-started.md",
                 "usr/share/bash-completion/completions/regent",
                 "usr/share/bash-completion/completions/regentctl")) {
             assertThat(root.resolve(file)).isNotEmptyFile();
         }
-        assertThat(root.resolve("etc/pgregent")).isEmptyDirectory();
+        assertThat(root.resolve("etc/pgregent").toFile().list()).containsExactly("node.yml.sample");
         assertThat(root.resolve("lib/systemd/system/pgregent.service"))
                 .content()
                 .contains(
@@ -71,8 +72,8 @@ class PackageIT {
                         "KillMode=process",
                         "OOMPolicy=continue",
                         "Restart=on-failure",
-                        "ConditionPathExistsGlob=|/etc/pgregent/*.yml",
-                        "ConditionPathExistsGlob=|/etc/pgregent/*.yaml");
+                        "AssertPathExistsGlob=|/etc/pgregent/*.yml",
+                        "AssertPathExistsGlob=|/etc/pgregent/*.yaml");
     }
 
     /** Installs the package into a temporary directory with {@code dpkg --root}. */

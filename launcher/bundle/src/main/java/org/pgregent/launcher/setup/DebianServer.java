@@ -94,7 +94,10 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         List<Object> hba = new ArrayList<>(List.of(
                 "hostssl all " + cluster.superuser().name() + " all scram-sha-256", NodeFiles.replicationRule(cluster)));
         hba.addAll((List<?>) existing.getOrDefault("pg_hba", List.of()));
-        Map<String, Object> shared = NodeFiles.ordered("postgresql", NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters));
+        Map<String, Object> postgresql = NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);
+        // The former postgresql.conf names directories of this machine, so a clone must not include it.
+        postgresql.put("custom_conf", "/dev/null");
+        Map<String, Object> shared = NodeFiles.ordered("postgresql", postgresql);
         // The agent would drop the replication slots that it does not know.
         shared.put("ignore_slots", sql("SELECT slot_name FROM pg_replication_slots").lines().map(slot -> Map.of("name", slot)).toList());
 

@@ -34,6 +34,7 @@ final class Invitation implements AutoCloseable {
 
     private static final int UNAUTHENTICATED_MAX = 32;
     private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
+    private static final Duration POLL = Duration.ofMillis(500);
 
     /** The options of the commands that invite machines. */
     static final class Options {
@@ -231,8 +232,10 @@ final class Invitation implements AutoCloseable {
         String api = "https://" + config.text("restapi.connect_address").orElseThrow();
         Cluster cluster = new ClusterConnector(config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
                 .cluster(Optional.empty(), Optional.empty());
-        report("The agents are starting. Ctrl-C now stops only this display.");
-        for (long since = System.nanoTime(); System.nanoTime() - since < START_TIMEOUT.toNanos(); Thread.sleep(500)) {
+        report("The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
+        // Cloning a large database may take any time, so that time is not counted.
+        for (long polls = 0; polls < START_TIMEOUT.dividedBy(POLL); polls += progress.contains("creating replica") ? 0 : 1) {
+            Thread.sleep(POLL.toMillis());
             refuseLateArrivals();
             String text = progress;
             try {
@@ -246,8 +249,6 @@ final class Invitation implements AutoCloseable {
                             .map(member -> member.name() + ": " + member.text("state").orElse("starting"))
                             .collect(Collectors.joining(", "));
                 }
-                // Cloning a large database and replaying its WAL may take any time.
-                since = text.contains("creating replica") ? System.nanoTime() : since;
             } catch (CtlException notYet) {
                 // The REST API answers only after the quorum has formed.
             }

@@ -63,6 +63,7 @@ final class NodeFiles {
             entry("bootstrap.dcs.synchronous_mode", "a commit waits for one standby, if any is available"),
             entry("bootstrap.dcs.failsafe_mode", "the primary outlasts a DCS outage if it reaches all members"),
             entry("bootstrap.dcs.postgresql.use_pg_rewind", "a former primary rejoins without a new base backup"),
+            entry("bootstrap.dcs.postgresql.custom_conf", "the former postgresql.conf is not read; its settings are here"),
             entry("bootstrap.dcs.postgresql.pg_hba", "the whole of pg_hba.conf, on all nodes"));
 
     private NodeFiles() {}
@@ -119,7 +120,7 @@ final class NodeFiles {
         Map<String, Object> superuser = credentials(settings.superuser());
         Map<String, Object> replication = credentials(settings.replication());
         // Only nodes have a certificate from this CA. Clients older than PostgreSQL 15 cannot verify an IP address.
-        Stream.of(superuser, replication).forEach(user -> user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca)));
+        Stream.of(superuser, replication).forEach(user -> user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca, "require_auth", "!password")));
         postgresql.put("authentication", ordered("superuser", superuser, "replication", replication));
         postgresql.put("parameters", ordered("ssl", "on", "ssl_cert_file", certificate, "ssl_key_file", key));
         document.put("postgresql", postgresql);

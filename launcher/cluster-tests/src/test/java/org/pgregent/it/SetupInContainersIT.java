@@ -1,0 +1,193 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.testkit.Docker;
+
+/** Follows docs/getting-started.md with the Debian package, on containers that run systemd, while a client writes. */
+@Tag("long")
+@Timeout(1800)
+class SetupInContainersIT {
+
+    private static final String BOOT = "mount -o remount,rw /sys/fs/cgroup; mount -o remount,rw /sys/fs/cgroup/systemd; exec /lib/systemd/systemd";
+
+    private final String network = "pgregent-setup-" + UUID.randomUUID();
+    private final List<String> machines = new ArrayList<>();
+    private final List<Long> acknowledged = new CopyOnWriteArrayList<>();
+    private final AtomicLong longestWait = new AtomicLong();
+    private final AtomicLong errors = new AtomicLong();
+    private volatile boolean finished;
+
+    @TempDir
+    Path directory;
+
+    @BeforeEach
+    void createNetwork() throws Exception {
+        Docker.awaitReady();
+        docker("network", "create", network).succeeds();
+    }
+
+    @AfterEach
+    void removeMachines() throws Exception {
+        finished = true;
+        for (String name : machines) {
+            SetupProcess log = on(name, "journalctl --no-pager -o cat -u pgregent");
+            log.process().waitFor();
+            System.out.println("--- " + name + "\n" + log.text());
+            docker("rm", "-f", network + name).succeeds();
+        }
+        docker("network", "rm", network).succeeds();
+    }
+
+    @Test
+    void threeCommandsCreateAClusterThatSurvivesALostMachineANewOneAndAnUpgrade() throws Exception {
+        for (String name : List.of("n1", "n2", "n3")) {
+            boot(name);
+        }
+        on("n1", "systemctl start pgregent").exitsWith(1);
+
+        long began = System.nanoTime();
+        SetupProcess init = on("n1", "regent init --nodes 3 --yes");
+        SetupProcess second = on("n2", "regent join --yes " + init.token());
+        SetupProcess third = on("n3", "regent join --yes " + init.token());
+        System.out.println(init.succeeds());
+        on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"").succeeds();
+        System.out.printf("MEASURED from init to the first commit: %.1f s%n", (System.nanoTime() - began) / 1e9);
+        second.succeeds();
+        assertThat(third.succeeds()).contains("n1 primary, n2 standby, n3 standby", "loss of one machine");
+        assertThat(on("n2", "regentctl list").succeeds()).contains("Leader", "Quorum Standby");
+        assertThat(on("n2", "runuser -u nobody regentctl list").exitsWith(1)).contains("sudo");
+        assertThat(on("n2", "ls /tmp").succeeds()).doesNotContain("regentctl");
+
+        String password = on("n1", "grep -A2 superuser: /etc/pgregent/node.yml").awaitOutput("[0-9a-f]{40}");
+        String url = "jdbc:" + init.awaitOutput("postgresql://[^?]+")
+                + "?targetServerType=primary&sslmode=require&connectTimeout=2&socketTimeout=5&hostRecheckSeconds=0";
+        CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> write(url, password));
+        awaitMoreRows();
+        longestWait.set(0);
+        docker("kill", network + "n1").succeeds();
+        awaitMoreRows();
+        System.out.printf("MEASURED without commits after the primary's machine was killed: %.1f s%n", longestWait.get() / 1e9);
+
+        boot("n4");
+        String primary = primaryStart(url, password);
+        errors.set(0);
+        SetupProcess invite = on("n2", "regent invite");
+        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes").succeeds()).contains("n1 DOWN", "n4 standby");
+        invite.succeeds();
+        on("n3", "regentctl remove-node n1 --force").succeeds();
+        assertThat(on("n2", "regent refresh && regent renew").succeeds()).contains("n2, n3, n4");
+        awaitMoreRows();
+        assertThat(primaryStart(url, password)).isEqualTo(primary);
+        System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
+
+        for (String name : List.of("n2", "n3", "n4")) {
+            on(name, "dpkg -i /pgregent.deb && systemctl is-active pgregent").succeeds();
+        }
+        awaitMoreRows();
+        System.out.println("MEASURED client errors while the package was upgraded: " + errors.get());
+        finished = true;
+        writer.get();
+        Set<Long> stored = new HashSet<>();
+        try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                ResultSet rows = connection.createStatement().executeQuery("SELECT number FROM acks")) {
+            while (rows.next()) {
+                stored.add(rows.getLong(1));
+            }
+        }
+        assertThat(acknowledged).allMatch(stored::contains);
+    }
+
+    private void boot(String name) throws Exception {
+        Path deb;
+        try (Stream<Path> built = Files.list(Path.of("../deb/target"))) {
+            deb = built.filter(file -> file.toString().endsWith("_all.deb"))
+                    .findFirst()
+                    .orElseThrow(() -> new IOException("the package is missing: run mvn -Pdeb package"));
+        }
+        // The label lets bin/dev/test-containers remove the containers of a killed test.
+        String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
+                + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
+                + " -e container=docker pgregent-test-systemd sh -c";
+        docker(Stream.concat(Stream.of(run.formatted(network + name, name, network).split(" ")), Stream.of(BOOT)).toArray(String[]::new)).succeeds();
+        machines.add(name);
+        docker("cp", deb.toString(), network + name + ":/pgregent.deb").succeeds();
+        SetupProcess.await("Debian's own server", () -> on(name, "systemctl is-active postgresql@15-main").process().waitFor() == 0);
+        assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("regent init");
+    }
+
+    private void write(String url, String password) {
+        long number = 0;
+        long last = System.nanoTime();
+        while (!finished) {
+            try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                    Statement statement = connection.createStatement()) {
+                while (!finished) {
+                    statement.execute("INSERT INTO acks VALUES (" + ++number + ")");
+                    longestWait.accumulateAndGet(System.nanoTime() - last, Math::max);
+                    last = System.nanoTime();
+                    acknowledged.add(number);
+                    pause();
+                }
+            } catch (SQLException e) {
+                errors.incrementAndGet();
+                pause();
+            }
+        }
+    }
+
+    private void pause() {
+        try {
+            Thread.sleep(100);
+        } catch (InterruptedException e) {
+            finished = true;
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void awaitMoreRows() throws Exception {
+        int before = acknowledged.size();
+        SetupProcess.await("more commits", () -> acknowledged.size() > before + 20);
+    }
+
+    /** Identifies the primary's postmaster. */
+    private static String primaryStart(String url, String password) throws SQLException {
+        try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                ResultSet row = connection.createStatement().executeQuery("SELECT inet_server_addr() || ' ' || pg_postmaster_start_time()")) {
+            row.next();
+            return row.getString(1);
+        }
+    }
+
+    private SetupProcess on(String machine, String command) throws IOException {
+        return docker("exec", network + machine, "sh", "-c", command);
+    }
+
+    private SetupProcess docker(String... arguments) throws IOException {
+        return SetupProcess.start(directory, Stream.concat(Stream.of("docker"), Stream.of(arguments)).toList(), Map.of(), "");
+    }
+}
