@@ -104,7 +104,17 @@ import picocli.CommandLine.Spec;
             "",
             "Exit codes: 0 success, 1 configuration or other error, 2 invalid command line, 5 log lines were lost."
         },
-        subcommands = {InitCommand.class, JoinCommand.class, InviteCommand.class, RefreshCommand.class, RenewCommand.class, DemoCommand.class, RulesCommand.class, Main.StageCommand.class, WarmUp.class})
+        subcommands = {
+            InitCommand.class,
+            JoinCommand.class,
+            InviteCommand.class,
+            RefreshCommand.class,
+            RenewCommand.class,
+            DemoCommand.class,
+            RulesCommand.class,
+            Main.StageCommand.class,
+            WarmUp.class
+        })
 public final class Main implements Callable<Integer> {
 
     /** The exit code if some log lines could not be written before the process exited. */

@@ -60,7 +60,8 @@ class SetupIT {
         Machine() throws Exception {
             machines.add(this);
             run("install", "-d", "-m", "755", home.toString(), etc.toString()).succeeds();
-            run("install", "-d", "-o", "postgres", "-g", "postgres", base.toString(), home + "/debian").succeeds();
+            run("install", "-d", "-o", "postgres", "-g", "postgres", base.toString(), home + "/debian")
+                    .succeeds();
         }
 
         SetupProcess run(String... command) throws IOException {
@@ -69,18 +70,24 @@ class SetupIT {
 
         SetupProcess run(String input, List<String> command) throws IOException {
             Map<String, String> environment = Map.of(
-                    "PATH", root + ":" + System.getenv("PATH"),
-                    "MACHINE", home.toString(),
-                    "REGENT", BuildArtifacts.command("regent").toString(),
-                    "PG_CLUSTER_CONF_ROOT", home + "/debian");
+                    "PATH",
+                    root + ":" + System.getenv("PATH"),
+                    "MACHINE",
+                    home.toString(),
+                    "REGENT",
+                    BuildArtifacts.command("regent").toString(),
+                    "PG_CLUSTER_CONF_ROOT",
+                    home + "/debian");
             commands.add(SetupProcess.start(root, command, environment, input));
             return commands.get(commands.size() - 1);
         }
 
         SetupProcess regent(String input, String command, String... options) throws IOException {
-            List<String> all = new ArrayList<>(List.of(BuildArtifacts.command("regent").toString(), command, "--config-dir", etc.toString()));
+            List<String> all = new ArrayList<>(
+                    List.of(BuildArtifacts.command("regent").toString(), command, "--config-dir", etc.toString()));
             if (command.equals("init") || command.equals("join")) {
-                all.addAll(List.of("--name", name, "--address", address, "--port", "" + port, "--base-dir", base.toString()));
+                all.addAll(List.of(
+                        "--name", name, "--address", address, "--port", "" + port, "--base-dir", base.toString()));
             }
             all.addAll(List.of(options));
             return run(input, all);
@@ -91,19 +98,51 @@ class SetupIT {
         }
 
         SetupProcess ctl(String... arguments) throws IOException {
-            List<String> all = new ArrayList<>(List.of(BuildArtifacts.command("regentctl").toString(), "-c", etc.toString()));
+            List<String> all =
+                    new ArrayList<>(List.of(BuildArtifacts.command("regentctl").toString(), "-c", etc.toString()));
             all.addAll(List.of(arguments));
             return run("", all);
         }
 
         /** Runs a statement as {@code sudo -u postgres psql} does. */
         String sql(String statement) throws Exception {
-            return run("runuser", "-u", "postgres", "--", "env", "-C", "/", "psql", "-XqAt", "-p", "" + port, "-c", statement).succeeds().strip();
+            return run(
+                            "runuser",
+                            "-u",
+                            "postgres",
+                            "--",
+                            "env",
+                            "-C",
+                            "/",
+                            "psql",
+                            "-XqAt",
+                            "-p",
+                            "" + port,
+                            "-c",
+                            statement)
+                    .succeeds()
+                    .strip();
         }
 
         void createDebianServer() throws Exception {
-            run("pg_createcluster", version(), "main", "--start", "-p", "" + port, "-d", base + "/main", "-l", base + "/main.log",
-                    "-o", "external_pid_file=" + base + "/main.pid", "-o", "work_mem=7MB", "--", "--no-sync").succeeds();
+            run(
+                            "pg_createcluster",
+                            version(),
+                            "main",
+                            "--start",
+                            "-p",
+                            "" + port,
+                            "-d",
+                            base + "/main",
+                            "-l",
+                            base + "/main.log",
+                            "-o",
+                            "external_pid_file=" + base + "/main.pid",
+                            "-o",
+                            "work_mem=7MB",
+                            "--",
+                            "--no-sync")
+                    .succeeds();
         }
 
         void kill() throws IOException {
@@ -112,8 +151,12 @@ class SetupIT {
 
         /** Returns the serial number of the certificate on a port, after verifying it and its address. */
         String serial(int on, String options) throws Exception {
-            return run("sh", "-c", "openssl s_client -connect %s:%s -CAfile %s/ca.crt -cert %3$s/node.crt -key %3$s/node.key -verify_ip %1$s -verify_return_error %s 2>/dev/null | openssl x509 -noout -serial"
-                            .formatted(address, on, etc, options)).succeeds();
+            return run(
+                            "sh",
+                            "-c",
+                            "openssl s_client -connect %s:%s -CAfile %s/ca.crt -cert %3$s/node.crt -key %3$s/node.key -verify_ip %1$s -verify_return_error %s 2>/dev/null | openssl x509 -noout -serial"
+                                    .formatted(address, on, etc, options))
+                    .succeeds();
         }
 
         List<String> serials() throws Exception {
@@ -135,7 +178,8 @@ class SetupIT {
         assertThat(System.getProperty("user.name")).as("this test needs root").isEqualTo("root");
         root = Files.createTempDirectory("setup-");
         Files.setPosixFilePermissions(root, PosixFilePermissions.fromString("rwxr-xr-x"));
-        Files.setPosixFilePermissions(Files.writeString(root.resolve("systemctl"), SYSTEMCTL), PosixFilePermissions.fromString("rwx------"));
+        Files.setPosixFilePermissions(
+                Files.writeString(root.resolve("systemctl"), SYSTEMCTL), PosixFilePermissions.fromString("rwx------"));
     }
 
     @AfterEach
@@ -166,24 +210,32 @@ class SetupIT {
         init.awaitOutput("n3 .* has joined");
         assertThat(n4.join(init.token()).exitsWith(1)).containsPattern("all invited machines have");
         for (SetupProcess each : List.of(init, second, third)) {
-            assertThat(each.succeeds()).contains("main is up: n1 primary, n2 standby, n3 standby.", "loss of one machine");
+            assertThat(each.succeeds())
+                    .contains("main is up: n1 primary, n2 standby, n3 standby.", "loss of one machine");
         }
-        assertThat(n1.sql("SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl AND sync_state = 'quorum'")).isEqualTo("2");
+        assertThat(
+                        n1.sql(
+                                "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl AND sync_state = 'quorum'"))
+                .isEqualTo("2");
         assertThat(n1.sql("SHOW data_checksums")).isEqualTo("on");
-        assertThat(Files.getPosixFilePermissions(n2.etc.resolve("ca.key"))).isEqualTo(PosixFilePermissions.fromString("rw-------"));
-        assertThat(Files.getPosixFilePermissions(n2.etc.resolve("node.yml"))).isEqualTo(PosixFilePermissions.fromString("rw-r-----"));
+        assertThat(Files.getPosixFilePermissions(n2.etc.resolve("ca.key")))
+                .isEqualTo(PosixFilePermissions.fromString("rw-------"));
+        assertThat(Files.getPosixFilePermissions(n2.etc.resolve("node.yml")))
+                .isEqualTo(PosixFilePermissions.fromString("rw-r-----"));
         String started = n1.sql("SELECT pg_postmaster_start_time()");
 
         String old = n1.serial(8008, "");
         n1.regent("", "renew").succeeds();
-        SetupProcess.await("the new certificate on all ports", () -> !n1.serials().contains(old));
+        SetupProcess.await(
+                "the new certificate on all ports", () -> !n1.serials().contains(old));
 
         SetupProcess invite = n2.regent("", "invite");
         assertThat(n4.join(invite.token()).succeeds()).contains("n4 standby");
         invite.succeeds();
         assertThat(n4.ctl("remove-node", "n1", "--force").exitsWith(1)).contains("it is the leader");
         n3.kill();
-        SetupProcess.await("n3's key to expire", () -> !n1.ctl("list").succeeds().contains("n3"));
+        SetupProcess.await(
+                "n3's key to expire", () -> !n1.ctl("list").succeeds().contains("n3"));
         // n1's file does not list n4 yet.
         assertThat(n1.ctl("remove-node", "n3", "--force").succeeds()).contains("n1, n2, n4 remain");
         n2.regent("", "refresh").succeeds();
@@ -193,8 +245,11 @@ class SetupIT {
         // Two servers are a majority only if n3 was really removed and n4 really votes.
         n1.sql("CREATE TABLE kept AS SELECT 1");
         n1.kill();
-        SetupProcess.await("a failover", () -> (n2.sql("SELECT pg_is_in_recovery()") + n4.sql("SELECT pg_is_in_recovery()")).contains("f"));
-        String password = Files.readString(n1.etc.resolve("node.yml")).replaceFirst("(?s).*superuser:.*?password: \"?(\\w+).*", "$1");
+        SetupProcess.await(
+                "a failover",
+                () -> (n2.sql("SELECT pg_is_in_recovery()") + n4.sql("SELECT pg_is_in_recovery()")).contains("f"));
+        String password = Files.readString(n1.etc.resolve("node.yml"))
+                .replaceFirst("(?s).*superuser:.*?password: \"?(\\w+).*", "$1");
         assertThat(password).hasSize(40);
         for (SetupProcess command : commands) {
             assertThat(command.text()).doesNotContain(password);
@@ -220,14 +275,19 @@ class SetupIT {
         standby.succeeds();
         witness.succeeds();
 
-        assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept")).isEqualTo("42|7MB");
+        assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept"))
+                .isEqualTo("42|7MB");
         assertThat(n2.sql("SHOW data_directory")).endsWith("/ha");
         assertThat(n1.sql("SELECT slot_name FROM pg_replication_slots")).contains("backup");
-        assertThat(n1.home.resolve("debian/" + version() + "/main/start.conf")).content().containsPattern("(?m)^manual");
+        assertThat(n1.home.resolve("debian/" + version() + "/main/start.conf"))
+                .content()
+                .containsPattern("(?m)^manual");
         assertThat(n2.base.resolve("main/PG_VERSION")).exists();
         assertThat(n3.etc.resolve("node.yml")).content().doesNotContain("password");
-        assertThat(n2.ctl("switchover", "--candidate", "n2", "--force").succeeds()).contains("Successfully");
-        SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication").equals("n1"));
+        assertThat(n2.ctl("switchover", "--candidate", "n2", "--force").succeeds())
+                .contains("Successfully");
+        SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication")
+                .equals("n1"));
     }
 
     @Test
@@ -241,9 +301,11 @@ class SetupIT {
         // Characters 8 to 50 encode the pin, and the next 21 the secret.
         assertThat(n2.join(changed(token, 20)).exitsWith(1)).contains("no secret was sent");
         assertThat(n2.join(changed(token, 60)).exitsWith(1)).contains("the token is wrong");
-        assertThat(n2.join(token, "--postgres-root", root.toString()).exitsWith(1)).contains("install the package postgresql-" + version());
+        assertThat(n2.join(token, "--postgres-root", root.toString()).exitsWith(1))
+                .contains("install the package postgresql-" + version());
         try (ServerSocket occupied = new ServerSocket(2181, 1, InetAddress.getByName(n2.address))) {
-            assertThat(n2.join(token).exitsWith(1)).contains("cannot listen on " + n2.address + ":" + occupied.getLocalPort());
+            assertThat(n2.join(token).exitsWith(1))
+                    .contains("cannot listen on " + n2.address + ":" + occupied.getLocalPort());
         }
         SetupProcess interrupted = n2.join(token);
         interrupted.awaitOutput("1 of 2");
@@ -274,11 +336,21 @@ class SetupIT {
     void generatedFilesAreValidAndStartANode() throws Exception {
         Machine n1 = new Machine();
         Path out = root.resolve("out");
-        assertThat(n1.regent("", "init", "--out", out.toString(), "--node", "n1=" + n1.address).succeeds()).contains("does not survive");
-        n1.run("sh", "-c", "cp $0/n1/* $1 && chown root:postgres $1/* && chmod 640 $1/* && chmod 600 $1/ca.key", out.toString(), n1.etc.toString()).succeeds();
-        n1.run(BuildArtifacts.command("regent").toString(), "--validate-config", n1.etc.toString()).succeeds();
+        assertThat(n1.regent("", "init", "--out", out.toString(), "--node", "n1=" + n1.address)
+                        .succeeds())
+                .contains("does not survive");
+        n1.run(
+                        "sh",
+                        "-c",
+                        "cp $0/n1/* $1 && chown root:postgres $1/* && chmod 640 $1/* && chmod 600 $1/ca.key",
+                        out.toString(),
+                        n1.etc.toString())
+                .succeeds();
+        n1.run(BuildArtifacts.command("regent").toString(), "--validate-config", n1.etc.toString())
+                .succeeds();
         n1.run(root + "/systemctl", "enable").succeeds();
-        SetupProcess.await("a primary", () -> Files.readString(n1.home.resolve("agent.log")).contains("the leader with the lock"));
+        SetupProcess.await("a primary", () -> Files.readString(n1.home.resolve("agent.log"))
+                .contains("the leader with the lock"));
         assertThat(n1.sql("SELECT pg_is_in_recovery()")).isEqualTo("f");
     }
 }

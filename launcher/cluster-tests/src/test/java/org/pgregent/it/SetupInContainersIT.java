@@ -33,7 +33,8 @@ import org.pgregent.dcs.testkit.Docker;
 @Timeout(1800)
 class SetupInContainersIT {
 
-    private static final String BOOT = "mount -o remount,rw /sys/fs/cgroup; mount -o remount,rw /sys/fs/cgroup/systemd; exec /lib/systemd/systemd";
+    private static final String BOOT =
+            "mount -o remount,rw /sys/fs/cgroup; mount -o remount,rw /sys/fs/cgroup/systemd; exec /lib/systemd/systemd";
 
     private final String network = "pgregent-setup-" + UUID.randomUUID();
     private final List<String> machines = new ArrayList<>();
@@ -75,7 +76,8 @@ class SetupInContainersIT {
         SetupProcess second = on("n2", "regent join --yes " + init.token());
         SetupProcess third = on("n3", "regent join --yes " + init.token());
         System.out.println(init.succeeds());
-        on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"").succeeds();
+        on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"")
+                .succeeds();
         System.out.printf("MEASURED from init to the first commit: %.1f s%n", (System.nanoTime() - began) / 1e9);
         second.succeeds();
         assertThat(third.succeeds()).contains("n1 primary, n2 standby, n3 standby", "loss of one machine");
@@ -91,13 +93,15 @@ class SetupInContainersIT {
         longestWait.set(0);
         docker("kill", network + "n1").succeeds();
         awaitMoreRows();
-        System.out.printf("MEASURED without commits after the primary's machine was killed: %.1f s%n", longestWait.get() / 1e9);
+        System.out.printf(
+                "MEASURED without commits after the primary's machine was killed: %.1f s%n", longestWait.get() / 1e9);
 
         boot("n4");
         String primary = primaryStart(url, password);
         errors.set(0);
         SetupProcess invite = on("n2", "regent invite");
-        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes").succeeds()).contains("n1 DOWN", "n4 standby");
+        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes").succeeds())
+                .contains("n1 DOWN", "n4 standby");
         invite.succeeds();
         on("n3", "regentctl remove-node n1 --force").succeeds();
         assertThat(on("n2", "regent refresh && regent renew").succeeds()).contains("n2, n3, n4");
@@ -133,10 +137,20 @@ class SetupInContainersIT {
         String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
                 + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
                 + " -e container=docker pgregent-test-systemd sh -c";
-        docker(Stream.concat(Stream.of(run.formatted(network + name, name, network).split(" ")), Stream.of(BOOT)).toArray(String[]::new)).succeeds();
+        docker(Stream.concat(
+                                Stream.of(run.formatted(network + name, name, network)
+                                        .split(" ")),
+                                Stream.of(BOOT))
+                        .toArray(String[]::new))
+                .succeeds();
         machines.add(name);
         docker("cp", deb.toString(), network + name + ":/pgregent.deb").succeeds();
-        SetupProcess.await("Debian's own server", () -> on(name, "systemctl is-active postgresql@15-main").process().waitFor() == 0);
+        SetupProcess.await(
+                "Debian's own server",
+                () -> on(name, "systemctl is-active postgresql@15-main")
+                                .process()
+                                .waitFor()
+                        == 0);
         assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("regent init");
     }
 
@@ -177,7 +191,9 @@ class SetupInContainersIT {
     /** Identifies the primary's postmaster. */
     private static String primaryStart(String url, String password) throws SQLException {
         try (Connection connection = DriverManager.getConnection(url, "postgres", password);
-                ResultSet row = connection.createStatement().executeQuery("SELECT inet_server_addr() || ' ' || pg_postmaster_start_time()")) {
+                ResultSet row = connection
+                        .createStatement()
+                        .executeQuery("SELECT inet_server_addr() || ' ' || pg_postmaster_start_time()")) {
             row.next();
             return row.getString(1);
         }
@@ -188,6 +204,10 @@ class SetupInContainersIT {
     }
 
     private SetupProcess docker(String... arguments) throws IOException {
-        return SetupProcess.start(directory, Stream.concat(Stream.of("docker"), Stream.of(arguments)).toList(), Map.of(), "");
+        return SetupProcess.start(
+                directory,
+                Stream.concat(Stream.of("docker"), Stream.of(arguments)).toList(),
+                Map.of(),
+                "");
     }
 }

@@ -21,9 +21,11 @@ record SetupProcess(Process process, Path output) {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(8);
 
-    static SetupProcess start(Path directory, List<String> command, Map<String, String> environment, String input) throws IOException {
+    static SetupProcess start(Path directory, List<String> command, Map<String, String> environment, String input)
+            throws IOException {
         Path output = Files.createTempFile(directory, "command-", ".log");
-        ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(output.toFile());
+        ProcessBuilder builder =
+                new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(output.toFile());
         builder.environment().putAll(environment);
         Process process = builder.start();
         try (OutputStream in = process.getOutputStream()) {
@@ -54,7 +56,9 @@ record SetupProcess(Process process, Path output) {
     }
 
     String exitsWith(int code) throws Exception {
-        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).as("exit after: %s", text()).isTrue();
+        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS))
+                .as("exit after: %s", text())
+                .isTrue();
         assertThat(process.exitValue()).as(text()).isEqualTo(code);
         return text();
     }

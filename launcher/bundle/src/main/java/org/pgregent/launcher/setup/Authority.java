@@ -64,7 +64,9 @@ record Authority(X509Certificate certificate, PrivateKey key) {
 
     static Authority read(Path configDir) throws IOException {
         return new Authority(
-                PemFile.read(configDir.resolve(NodeFiles.CA_CERTIFICATE)).certificates().get(0),
+                PemFile.read(configDir.resolve(NodeFiles.CA_CERTIFICATE))
+                        .certificates()
+                        .get(0),
                 PemFile.read(configDir.resolve(NodeFiles.CA_KEY)).privateKey(Optional.empty()));
     }
 
@@ -72,7 +74,8 @@ record Authority(X509Certificate certificate, PrivateKey key) {
     X509Certificate issue(Node node, PublicKey nodeKey) throws GeneralSecurityException, IOException {
         GeneralNames names = new GeneralNames(Stream.of(node.address(), node.name(), "localhost", "127.0.0.1")
                 .distinct()
-                .map(name -> new GeneralName(IPAddress.isValid(name) ? GeneralName.iPAddress : GeneralName.dNSName, name))
+                .map(name ->
+                        new GeneralName(IPAddress.isValid(name) ? GeneralName.iPAddress : GeneralName.dNSName, name))
                 .toArray(GeneralName[]::new));
         return issue(new X500Principal("CN=" + node.name()), nodeKey, names);
     }
@@ -112,10 +115,12 @@ record Authority(X509Certificate certificate, PrivateKey key) {
                         subject,
                         subjectKey)
                 .addExtension(Extension.subjectKeyIdentifier, false, identifiers.createSubjectKeyIdentifier(subjectKey))
-                .addExtension(Extension.authorityKeyIdentifier, false, identifiers.createAuthorityKeyIdentifier(issuerKey));
+                .addExtension(
+                        Extension.authorityKeyIdentifier, false, identifiers.createAuthorityKeyIdentifier(issuerKey));
     }
 
-    private static X509Certificate sign(X509v3CertificateBuilder draft, PrivateKey key) throws GeneralSecurityException {
+    private static X509Certificate sign(X509v3CertificateBuilder draft, PrivateKey key)
+            throws GeneralSecurityException {
         try {
             return new JcaX509CertificateConverter()
                     .getCertificate(draft.build(new JcaContentSignerBuilder("SHA256withECDSA").build(key)));

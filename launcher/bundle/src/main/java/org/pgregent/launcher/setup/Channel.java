@@ -89,7 +89,8 @@ final class Channel implements AutoCloseable {
         keys.init(store, noPassword);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(keys.getKeyManagers(), new TrustManager[0], null);
-        SSLServerSocket server = (SSLServerSocket) context.getServerSocketFactory().createServerSocket();
+        SSLServerSocket server =
+                (SSLServerSocket) context.getServerSocketFactory().createServerSocket();
         server.setEnabledProtocols(PROTOCOLS);
         try {
             server.bind(address.resolve());
@@ -116,14 +117,16 @@ final class Channel implements AutoCloseable {
         } catch (IOException e) {
             socket.close();
             if (e.getCause() instanceof CertificateException) {
-                throw new SetupException(token.inviter() + " does not have the CA that the token names, so no secret was"
-                        + " sent: use the newest token. If this is the newest, another machine intercepts the connection");
+                throw new SetupException(
+                        token.inviter() + " does not have the CA that the token names, so no secret was"
+                                + " sent: use the newest token. If this is the newest, another machine intercepts the connection");
             }
-            throw new SetupException(token.isExpired()
-                    ? "the token expired at " + token.expiry() + ": run 'regent init' or 'regent invite' again"
-                    : "cannot connect to " + token.inviter() + " (" + e.getMessage()
-                            + "): open that port in the firewall, and check that 'regent init' or 'regent invite' is"
-                            + " still waiting there. It exits when all invited machines have joined");
+            throw new SetupException(
+                    token.isExpired()
+                            ? "the token expired at " + token.expiry() + ": run 'regent init' or 'regent invite' again"
+                            : "cannot connect to " + token.inviter() + " (" + e.getMessage()
+                                    + "): open that port in the firewall, and check that 'regent init' or 'regent invite' is"
+                                    + " still waiting there. It exits when all invited machines have joined");
         }
     }
 
@@ -232,7 +235,9 @@ final class Channel implements AutoCloseable {
 
     /** Describes a failure of the conversation. A broken connection's own message is often empty. */
     static String describe(Exception e) {
-        return e instanceof EOFException || e instanceof SocketException || e instanceof SSLException
+        return e instanceof EOFException
+                        || e instanceof SocketException
+                        || e instanceof SSLException
                         || e instanceof SocketTimeoutException
                 ? "the connection to the other machine was lost"
                 : SetupCommand.describe(e);

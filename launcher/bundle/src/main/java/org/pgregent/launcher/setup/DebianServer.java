@@ -29,8 +29,15 @@ record DebianServer(int version, String name, int port, boolean running, Path da
             String[] fields = line.split(" +");
             if (fields.length > 5 && fields[0].matches("\\d+") && fields[2].equals(Integer.toString(port))) {
                 DebianServer server = new DebianServer(
-                        Integer.parseInt(fields[0]), fields[1], port, fields[3].startsWith("online"), Path.of(fields[5]));
-                if (server.running || Files.readAllLines(server.startConf()).stream().map(String::strip).anyMatch("auto"::equals)) {
+                        Integer.parseInt(fields[0]),
+                        fields[1],
+                        port,
+                        fields[3].startsWith("online"),
+                        Path.of(fields[5]));
+                if (server.running
+                        || Files.readAllLines(server.startConf()).stream()
+                                .map(String::strip)
+                                .anyMatch("auto"::equals)) {
                     found.add(server);
                 }
             }
@@ -53,9 +60,21 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
     /** Runs statements as postgres. They are passed on standard input, because they may contain passwords. */
     private String sql(String statements) throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres().run(
-                List.of("env", "LC_ALL=C", "psql", "--cluster", toString(), "-XqAtw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse", "postgres"),
-                statements.getBytes(StandardCharsets.UTF_8));
+        AsUser.Result result = SetupCommand.postgres()
+                .run(
+                        List.of(
+                                "env",
+                                "LC_ALL=C",
+                                "psql",
+                                "--cluster",
+                                toString(),
+                                "-XqAtw",
+                                "-v",
+                                "ON_ERROR_STOP=1",
+                                "-v",
+                                "VERBOSITY=terse",
+                                "postgres"),
+                        statements.getBytes(StandardCharsets.UTF_8));
         if (result.code() != 0) {
             throw new SetupException("could not query the PostgreSQL server " + this + " on port " + port + ": "
                     + result.output().strip() + ". Make 'sudo -u postgres psql' work, or use another --port");
@@ -71,13 +90,19 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         if (!sql("SELECT pg_is_in_recovery()").equals("f")) {
             throw new SetupException("the PostgreSQL server " + this + " is a standby: adopt its primary instead");
         }
-        AsUser.Result result = SetupCommand.postgres().run(
-                Jvm.command(Jvm.ownClassPath(), "--generate-config", "--dsn", "user=postgres dbname=postgres port=" + port),
-                new byte[0]);
+        AsUser.Result result = SetupCommand.postgres()
+                .run(
+                        Jvm.command(
+                                Jvm.ownClassPath(),
+                                "--generate-config",
+                                "--dsn",
+                                "user=postgres dbname=postgres port=" + port),
+                        new byte[0]);
         Document document;
         try {
             if (result.code() != 0 || !(YamlDocument.read(result.output()) instanceof Map<?, ?> generated)) {
-                throw new SetupException("could not read the settings of " + this + ": " + result.output().strip());
+                throw new SetupException("could not read the settings of " + this + ": "
+                        + result.output().strip());
             }
             document = Document.of(Document.strings(generated), "");
         } catch (YamlDocument.Malformed e) {
@@ -87,19 +112,27 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         Map<String, Object> parameters = section(document, "bootstrap", "dcs", "postgresql", "parameters");
         parameters.putAll(section(document, "postgresql", "parameters"));
         if (parameters.containsKey("hba_file") || parameters.containsKey("ident_file")) {
-            throw new SetupException("hba_file or ident_file of " + this + " is not in the directory of postgresql.conf:"
-                    + " move it there, so that the agent can manage it");
+            throw new SetupException(
+                    "hba_file or ident_file of " + this + " is not in the directory of postgresql.conf:"
+                            + " move it there, so that the agent can manage it");
         }
         parameters.keySet().removeIf(LOCAL_PARAMETERS.asMatchPredicate());
         List<Object> hba = new ArrayList<>(List.of(
-                "hostssl all " + cluster.superuser().name() + " all scram-sha-256", NodeFiles.replicationRule(cluster)));
+                "hostssl all " + cluster.superuser().name() + " all scram-sha-256",
+                NodeFiles.replicationRule(cluster)));
         hba.addAll((List<?>) existing.getOrDefault("pg_hba", List.of()));
-        Map<String, Object> postgresql = NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);
+        Map<String, Object> postgresql =
+                NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);
         // The former postgresql.conf names directories of this machine, so a clone must not include it.
         postgresql.put("custom_conf", "/dev/null");
         Map<String, Object> shared = NodeFiles.ordered("postgresql", postgresql);
         // The agent would drop the replication slots that it does not know.
-        shared.put("ignore_slots", sql("SELECT slot_name FROM pg_replication_slots").lines().map(slot -> Map.of("name", slot)).toList());
+        shared.put(
+                "ignore_slots",
+                sql("SELECT slot_name FROM pg_replication_slots")
+                        .lines()
+                        .map(slot -> Map.of("name", slot))
+                        .toList());
 
         Map<String, Object> local = new LinkedHashMap<>();
         String listen = sql("SHOW listen_addresses").replace(" ", "");
@@ -128,15 +161,24 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                 ALTER ROLE %1$s LOGIN SUPERUSER PASSWORD '%2$s';
                 ALTER ROLE %3$s LOGIN REPLICATION PASSWORD '%4$s';
                 COMMIT;
-                """.formatted(cluster.superuser().name(), cluster.superuser().password(), cluster.replication().name(), cluster.replication().password()));
+                """.formatted(
+                        cluster.superuser().name(),
+                        cluster.superuser().password(),
+                        cluster.replication().name(),
+                        cluster.replication().password()));
     }
 
     /** Stops the server and keeps Debian from starting it at boot. Its data directory is not changed. */
     void disable() throws IOException, InterruptedException {
         // The directory belongs to postgres, so root must not follow a symbolic link in it.
-        AsUser.Result result = SetupCommand.postgres().shell("sed -i 's/^[[:space:]]*auto/manual/' \"$1\"", new byte[0], startConf().toString());
+        AsUser.Result result = SetupCommand.postgres()
+                .shell(
+                        "sed -i 's/^[[:space:]]*auto/manual/' \"$1\"",
+                        new byte[0],
+                        startConf().toString());
         if (result.code() != 0) {
-            throw new SetupException("could not change " + startConf() + " to manual: " + result.output().strip());
+            throw new SetupException("could not change " + startConf() + " to manual: "
+                    + result.output().strip());
         }
         if (running) {
             SetupCommand.execute("pg_ctlcluster", Integer.toString(version), name, "stop");

@@ -45,16 +45,25 @@ public final class InitCommand extends SetupCommand {
 
     private static final int NODES_MAX = 9;
 
-    @Option(names = "--nodes", paramLabel = "N", description = "The number of machines, including this one and any witness. Default: 3.")
+    @Option(
+            names = "--nodes",
+            paramLabel = "N",
+            description = "The number of machines, including this one and any witness. Default: 3.")
     private Optional<Integer> count = Optional.empty();
 
     @Option(names = "--cluster", paramLabel = "NAME", description = "The cluster's name. Default: ${DEFAULT-VALUE}.")
     private String scope = "main";
 
-    @Option(names = "--postgres-version", paramLabel = "N", description = "The major version of PostgreSQL. Default: the newest that is installed.")
+    @Option(
+            names = "--postgres-version",
+            paramLabel = "N",
+            description = "The major version of PostgreSQL. Default: the newest that is installed.")
     private Optional<Integer> version = Optional.empty();
 
-    @Option(names = "--adopt", description = "Take over the running PostgreSQL server on --port, with its data and settings. It is restarted once.")
+    @Option(
+            names = "--adopt",
+            description =
+                    "Take over the running PostgreSQL server on --port, with its data and settings. It is restarted once.")
     private boolean adopt;
 
     @Mixin
@@ -63,10 +72,16 @@ public final class InitCommand extends SetupCommand {
     @Mixin
     private Invitation.Options inviting = new Invitation.Options();
 
-    @Option(names = "--out", paramLabel = "DIR", description = "Write the content of each node's /etc/pgregent to DIR/NAME. Contact and start nothing.")
+    @Option(
+            names = "--out",
+            paramLabel = "DIR",
+            description = "Write the content of each node's /etc/pgregent to DIR/NAME. Contact and start nothing.")
     private Optional<Path> out = Optional.empty();
 
-    @Option(names = "--node", paramLabel = "NAME=ADDRESS", description = "With --out: a node. The first becomes the primary.")
+    @Option(
+            names = "--node",
+            paramLabel = "NAME=ADDRESS",
+            description = "With --out: a node. The first becomes the primary.")
     private List<String> named = new ArrayList<>();
 
     @Option(names = "--witness", paramLabel = "NAME=ADDRESS", description = "With --out: a witness.")
@@ -74,8 +89,11 @@ public final class InitCommand extends SetupCommand {
 
     @Override
     void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
-        if (out.isPresent() ? named.isEmpty() || adopt || count.isPresent() : !named.isEmpty() || !witnesses.isEmpty()) {
-            throw new SetupException("--out needs --node and excludes --nodes and --adopt, and --node and --witness need --out: see 'regent init --help'");
+        if (out.isPresent()
+                ? named.isEmpty() || adopt || count.isPresent()
+                : !named.isEmpty() || !witnesses.isEmpty()) {
+            throw new SetupException(
+                    "--out needs --node and excludes --nodes and --adopt, and --node and --witness need --out: see 'regent init --help'");
         }
         if (out.isPresent()) {
             generate(out.get());
@@ -83,29 +101,35 @@ public final class InitCommand extends SetupCommand {
         }
         int machines = count.orElse(3);
         if (machines < 1 || machines > NODES_MAX) {
-            throw new SetupException("--nodes " + machines + " is invalid: use 1 to " + NODES_MAX + "; 3 survive the loss of one machine");
+            throw new SetupException("--nodes " + machines + " is invalid: use 1 to " + NODES_MAX
+                    + "; 3 survive the loss of one machine");
         }
         Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
         Node own = machine.node();
         Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
-        ClusterSettings settings = ClusterSettings.generate(scope, adopted.isPresent() ? adopted.get().version() : postgresVersion(), adopt);
+        ClusterSettings settings = ClusterSettings.generate(
+                scope, adopted.isPresent() ? adopted.get().version() : postgresVersion(), adopt);
         NodeFiles.Layout layout = machine.newLayout(settings.postgresVersion());
         Map<String, Object> shared = Map.of();
         if (adopted.isPresent()) {
             DebianServer.Settings existing = adopted.get().settings(own, settings);
             shared = existing.shared();
-            layout = new NodeFiles.Layout(configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
+            layout = new NodeFiles.Layout(
+                    configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
             machine.confirm(adoptionPlan(adopted.get(), settings));
         } else {
-            machine.confirmDisablingDebianServer("to make it the first node, add --adopt; to leave it alone, use another --port");
+            machine.confirmDisablingDebianServer(
+                    "to make it the first node, add --adopt; to leave it alone, use another --port");
         }
 
-        System.out.println("Creating the cluster " + scope + " with PostgreSQL " + settings.postgresVersion() + "; this is " + own.name() + " (" + own.address() + ").");
+        System.out.println("Creating the cluster " + scope + " with PostgreSQL " + settings.postgresVersion()
+                + "; this is " + own.name() + " (" + own.address() + ").");
         Authority ca = Authority.create(scope);
         try (Invitation invitation = new Invitation(own.address(), inviting, ca, settings)) {
             try {
                 List<Node> nodes = new ArrayList<>(List.of(own));
-                nodes.addAll(invitation.gather(machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
+                nodes.addAll(invitation.gather(
+                        machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
                 machine.install(Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared)));
@@ -116,7 +140,9 @@ public final class InitCommand extends SetupCommand {
                 machine.start(invitation::start);
                 invitation.awaitCluster(config(), servers, state -> nodes.stream()
                         .filter(node -> !node.witness())
-                        .allMatch(node -> state.member(node.name()).filter(InitCommand::isReady).isPresent()));
+                        .allMatch(node -> state.member(node.name())
+                                .filter(InitCommand::isReady)
+                                .isPresent()));
             } catch (IOException | CtlException e) {
                 invitation.fail(e);
                 throw e;
@@ -126,12 +152,15 @@ public final class InitCommand extends SetupCommand {
 
     /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
     private static boolean isReady(Member member) {
-        return member.leads() ? member.text("state").equals(Optional.of("running")) : member.role().equals("quorum_standby");
+        return member.leads()
+                ? member.text("state").equals(Optional.of("running"))
+                : member.role().equals("quorum_standby");
     }
 
     private int postgresVersion() throws SetupException {
         if (version.isEmpty() && local.installedVersions().isEmpty()) {
-            throw new SetupException("no PostgreSQL server is installed in " + local.postgresRoot + ": install the package postgresql or, with --out, specify --postgres-version");
+            throw new SetupException("no PostgreSQL server is installed in " + local.postgresRoot
+                    + ": install the package postgresql or, with --out, specify --postgres-version");
         }
         return version.orElseGet(() -> local.installedVersions().last());
     }
@@ -149,13 +178,19 @@ public final class InitCommand extends SetupCommand {
                   * It is RESTARTED, and is unavailable for about half a minute. The agent then runs it in place of Debian.
                   * The roles %s and %s are created. Other roles and their passwords stay.
                   * Its parameters and pg_hba.conf apply to all nodes, and are then changed with 'regentctl edit-config'.
-                  * It gets a TLS certificate from the cluster's new CA, and each commit waits for a standby.""".formatted(server, server.dataDir(), settings.superuser().name(), settings.replication().name());
+                  * It gets a TLS certificate from the cluster's new CA, and each commit waits for a standby.""".formatted(
+                        server,
+                        server.dataDir(),
+                        settings.superuser().name(),
+                        settings.replication().name());
     }
 
-    private static Map<String, String> files(Node node, Authority ca, ClusterSettings settings, ServerList servers, NodeFiles.Layout layout)
+    private static Map<String, String> files(
+            Node node, Authority ca, ClusterSettings settings, ServerList servers, NodeFiles.Layout layout)
             throws GeneralSecurityException, IOException, CtlException {
         KeyPair keys = Authority.newKeys();
-        return NodeFiles.of(node, keys.getPrivate(), NodeFiles.installation(node, keys.getPublic(), ca, settings, servers), layout);
+        return NodeFiles.of(
+                node, keys.getPrivate(), NodeFiles.installation(node, keys.getPublic(), ca, settings, servers), layout);
     }
 
     /** Writes all nodes' files to a new directory, which appears only when it is complete. */
@@ -164,23 +199,27 @@ public final class InitCommand extends SetupCommand {
         for (String text : Stream.concat(named.stream(), witnesses.stream()).toList()) {
             String[] parts = text.split("=", 2);
             if (parts.length < 2) {
-                throw new SetupException("the node '" + text + "' has no address: write NAME=ADDRESS, such as n1=10.0.0.1");
+                throw new SetupException(
+                        "the node '" + text + "' has no address: write NAME=ADDRESS, such as n1=10.0.0.1");
             }
             Node node = new Node(parts[0], parts[1], local.port, nodes.size() >= named.size());
             node.requireNewIn(Node.serversOf(nodes));
             nodes.add(node);
         }
         if (Files.exists(directory)) {
-            throw new SetupException(directory + " exists and may hold the secrets of a cluster: specify a new directory");
+            throw new SetupException(
+                    directory + " exists and may hold the secrets of a cluster: specify a new directory");
         }
         ClusterSettings settings = ClusterSettings.generate(scope, postgresVersion(), false);
         Authority ca = Authority.create(scope);
         ServerList servers = Node.serversOf(nodes);
-        Path draft = Files.createTempDirectory(Files.createDirectories(directory.toAbsolutePath().getParent()), ".regent-");
+        Path draft = Files.createTempDirectory(
+                Files.createDirectories(directory.toAbsolutePath().getParent()), ".regent-");
         // The JVM deletes in reverse order. After the rename there is nothing left to delete.
         draft.toFile().deleteOnExit();
         for (Node node : nodes) {
-            Map<String, String> files = files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
+            Map<String, String> files =
+                    files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
             if (node.equals(nodes.get(0))) {
                 files.put(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, Map.of()));
             }
@@ -199,6 +238,7 @@ public final class InitCommand extends SetupCommand {
                 Copy each node's files to %s on its machine, and run there as root:
                   chown root:postgres %4$s/* && chmod 640 %4$s/* && chmod 600 %4$s/%s
                   systemctl disable --now postgresql     # if Debian's own server uses port %s
-                  systemctl enable --now pgregent""".formatted(servers.names(), directory, servers.tolerance(), configDir, NodeFiles.CA_KEY, local.port));
+                  systemctl enable --now pgregent""".formatted(
+                        servers.names(), directory, servers.tolerance(), configDir, NodeFiles.CA_KEY, local.port));
     }
 }

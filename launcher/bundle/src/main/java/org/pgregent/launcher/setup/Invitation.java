@@ -84,7 +84,8 @@ final class Invitation implements AutoCloseable {
         }
         this.ca = ca;
         this.settings = settings;
-        this.token = Token.create(new HostPort(address, options.port), ca.certificate(), Duration.ofMinutes(options.minutes));
+        this.token = Token.create(
+                new HostPort(address, options.port), ca.certificate(), Duration.ofMinutes(options.minutes));
         this.server = Channel.listen(token.inviter(), ca);
     }
 
@@ -138,7 +139,8 @@ final class Invitation implements AutoCloseable {
         if (count > 0) {
             inBackground(this::accept);
             System.out.println("On " + (count == 1 ? "the other machine" : "each of the other " + count + " machines")
-                    + ", run:\n\n    sudo regent join " + token.text() + "\n\nThe token is valid until " + token.expiry()
+                    + ", run:\n\n    sudo regent join " + token.text() + "\n\nThe token is valid until "
+                    + token.expiry()
                     + ". Whoever joins with it receives the cluster's secrets.\nOther users of a machine can see a"
                     + " command line; if it has any, run 'sudo regent join' and paste the token.");
         }
@@ -170,7 +172,8 @@ final class Invitation implements AutoCloseable {
             guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
             Channel.requireReachable(token.inviter().host(), node.endpoints());
             guests.add(guest);
-            System.out.println(node.name() + " (" + node.address() + ") has joined" + (node.witness() ? " as a witness." : "."));
+            System.out.println(
+                    node.name() + " (" + node.address() + ") has joined" + (node.witness() ? " as a witness." : "."));
         } catch (IOException e) {
             System.out.println(node.name() + " could not join: " + Channel.describe(e));
             guest.channel().fail(Channel.describe(e));
@@ -197,7 +200,8 @@ final class Invitation implements AutoCloseable {
     /** Sends the secrets and certificates. The machines write their files, and delete them unless {@link #start} follows. */
     void install(ServerList servers) throws GeneralSecurityException, IOException {
         for (Guest guest : guests) {
-            PublicKey key = KeyFactory.getInstance("EC").generatePublic(new X509EncodedKeySpec(guest.hello().publicKey()));
+            PublicKey key = KeyFactory.getInstance("EC")
+                    .generatePublic(new X509EncodedKeySpec(guest.hello().publicKey()));
             try {
                 guest.channel().request(NodeFiles.installation(guest.node(), key, ca, settings, servers));
             } catch (IOException e) {
@@ -230,11 +234,15 @@ final class Invitation implements AutoCloseable {
             }
         }
         String api = "https://" + config.text("restapi.connect_address").orElseThrow();
-        Cluster cluster = new ClusterConnector(config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
+        Cluster cluster = new ClusterConnector(
+                        config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
                 .cluster(Optional.empty(), Optional.empty());
-        report("The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
+        report(
+                "The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
         // Cloning a large database may take any time, so that time is not counted.
-        for (long polls = 0; polls < START_TIMEOUT.dividedBy(POLL); polls += progress.contains("creating replica") ? 0 : 1) {
+        for (long polls = 0;
+                polls < START_TIMEOUT.dividedBy(POLL);
+                polls += progress.contains("creating replica") ? 0 : 1) {
             Thread.sleep(POLL.toMillis());
             refuseLateArrivals();
             String text = progress;
@@ -245,9 +253,11 @@ final class Invitation implements AutoCloseable {
                     return;
                 }
                 if (!state.members().isEmpty()) {
-                    text = "  " + state.members().stream()
-                            .map(member -> member.name() + ": " + member.text("state").orElse("starting"))
-                            .collect(Collectors.joining(", "));
+                    text = "  "
+                            + state.members().stream()
+                                    .map(member -> member.name() + ": "
+                                            + member.text("state").orElse("starting"))
+                                    .collect(Collectors.joining(", "));
                 }
             } catch (CtlException notYet) {
                 // The REST API answers only after the quorum has formed.
@@ -260,20 +270,24 @@ final class Invitation implements AutoCloseable {
 
     private void refuseLateArrivals() {
         for (Guest late = arrivals.poll(); late != null; late = arrivals.poll()) {
-            System.out.println("Rejected " + late.node().name() + " (" + late.channel().peer() + "): the token is used up.");
-            late.channel().fail("all invited machines have already joined: to add this one, run 'regent invite' on a"
-                    + " node. If you did not expect that, check the node names in 'regentctl list'");
+            System.out.println(
+                    "Rejected " + late.node().name() + " (" + late.channel().peer() + "): the token is used up.");
+            late.channel()
+                    .fail("all invited machines have already joined: to add this one, run 'regent invite' on a"
+                            + " node. If you did not expect that, check the node names in 'regentctl list'");
         }
     }
 
     private String summary(ClusterState state, ServerList servers, String api) {
         String roles = servers.servers().stream()
-                .map(each -> each.name() + " " + state.member(each.name())
-                        .map(member -> member.leads() ? "primary" : "standby")
-                        .orElse(each.witness() ? "witness" : "DOWN"))
+                .map(each -> each.name() + " "
+                        + state.member(each.name())
+                                .map(member -> member.leads() ? "primary" : "standby")
+                                .orElse(each.witness() ? "witness" : "DOWN"))
                 .collect(Collectors.joining(", "));
         String hosts = state.members().stream()
-                .flatMap(member -> member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
+                .flatMap(member ->
+                        member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
                 .collect(Collectors.joining(","));
         return """
 

@@ -36,12 +36,14 @@ public final class InviteCommand extends SetupCommand {
     void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
         ClientConfig config = config();
         if (config.flag("regent.witness")) {
-            throw new SetupException("a witness does not have the database passwords: run 'regent invite' on another node");
+            throw new SetupException(
+                    "a witness does not have the database passwords: run 'regent invite' on another node");
         }
         ClusterSettings settings = settings(config);
         HostPort own = HostPort.parse(text(config, "postgresql.connect_address"), 5432);
         // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
-        List<HostPort> endpoints = Stream.of(own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
+        List<HostPort> endpoints = Stream.of(
+                        own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
                 .map(port -> new HostPort(own.host(), port))
                 .toList();
         try (ClusterConnector connector = connector(config);
@@ -49,20 +51,26 @@ public final class InviteCommand extends SetupCommand {
             try {
                 QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
                 ServerList before = quorum.refresh();
-                Node node = invitation.gather(1, endpoints, candidate -> {
+                Node node = invitation
+                        .gather(1, endpoints, candidate -> {
                             if (!isListed(candidate, before)) {
                                 candidate.requireNewIn(before);
                             }
                         })
                         .get(0);
-                ServerList servers = isListed(node, before) ? before : before.with(node.name(), node.address(), node.witness());
+                ServerList servers =
+                        isListed(node, before) ? before : before.with(node.name(), node.address(), node.witness());
                 invitation.install(servers);
                 if (!servers.equals(before)) {
                     quorum.change(servers);
                 }
                 invitation.start();
                 int id = servers.find(node.name()).orElseThrow().id();
-                invitation.awaitCluster(config, servers, state -> (node.witness() || isStreaming(state, node)) && quorum.apply().contains(id));
+                invitation.awaitCluster(
+                        config,
+                        servers,
+                        state -> (node.witness() || isStreaming(state, node))
+                                && quorum.apply().contains(id));
             } catch (IOException | CtlException e) {
                 invitation.fail(e);
                 throw e;
@@ -74,7 +82,8 @@ public final class InviteCommand extends SetupCommand {
     /** Returns whether the node was reinstalled, or was listed by an invitation that was interrupted. */
     private static boolean isListed(Node node, ServerList servers) {
         return servers.find(node.name())
-                .filter(server -> server.address().equals(ServerList.address(node.address())) && server.witness() == node.witness())
+                .filter(server -> server.address().equals(ServerList.address(node.address()))
+                        && server.witness() == node.witness())
                 .isPresent();
     }
 
@@ -101,6 +110,8 @@ public final class InviteCommand extends SetupCommand {
     }
 
     private String text(ClientConfig config, String key) throws SetupException {
-        return config.text(key).orElseThrow(() -> new SetupException(key + " is missing in " + configDir + ": set it, because the new node needs it"));
+        return config.text(key)
+                .orElseThrow(() -> new SetupException(
+                        key + " is missing in " + configDir + ": set it, because the new node needs it"));
     }
 }

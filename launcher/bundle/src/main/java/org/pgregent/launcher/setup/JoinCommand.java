@@ -34,10 +34,15 @@ import picocli.CommandLine.Parameters;
         })
 public final class JoinCommand extends SetupCommand {
 
-    @Parameters(arity = "0..1", paramLabel = "TOKEN", description = "The token. If omitted, it is read from standard input.")
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "TOKEN",
+            description = "The token. If omitted, it is read from standard input.")
     private Optional<String> given = Optional.empty();
 
-    @Option(names = "--witness", description = "Only vote in the quorum, without PostgreSQL. Two nodes need a witness to survive a failure.")
+    @Option(
+            names = "--witness",
+            description = "Only vote in the quorum, without PostgreSQL. Two nodes need a witness to survive a failure.")
     private boolean witness;
 
     @Mixin
@@ -48,13 +53,15 @@ public final class JoinCommand extends SetupCommand {
         Token token = Token.parse((given.isPresent() ? given.get() : readToken()).strip());
         Machine machine = new Machine(local, configDir, witness, token.inviter().host());
         Node node = machine.node();
-        machine.confirmDisablingDebianServer("a new node starts empty, so stop and disable that server, or use another --port");
+        machine.confirmDisablingDebianServer(
+                "a new node starts empty, so stop and disable that server, or use another --port");
         KeyPair keys = Authority.newKeys();
         System.out.println("Joining " + token.inviter().host() + " as " + node.name() + " (" + node.address() + ").");
         try (Channel channel = Channel.connect(token)) {
             String outcome = "Nothing was changed on this machine";
             try {
-                channel.send(new Channel.Hello(token.secret(), node, keys.getPublic().getEncoded()));
+                channel.send(
+                        new Channel.Hello(token.secret(), node, keys.getPublic().getEncoded()));
                 Channel.Offer offer = channel.await(Channel.Offer.class);
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
@@ -80,6 +87,7 @@ public final class JoinCommand extends SetupCommand {
         if (console != null) {
             return new String(Objects.requireNonNullElse(console.readPassword("Token: "), new char[0]));
         }
-        return Objects.requireNonNullElse(new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");
+        return Objects.requireNonNullElse(
+                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");
     }
 }

@@ -51,20 +51,27 @@ final class Machine {
         @Option(names = "--postgres-root", hidden = true)
         Path postgresRoot = Path.of("/usr/lib/postgresql");
 
-        @Option(names = {"-y", "--yes"}, description = "Do not ask before stopping the PostgreSQL server that uses the port.")
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask before stopping the PostgreSQL server that uses the port.")
         boolean yes;
 
         NodeFiles.Layout layout(Path configDir, int version) {
             Path absolute = base.toAbsolutePath();
             return new NodeFiles.Layout(
-                    configDir, absolute, postgresRoot.resolve(version + "/bin"), absolute.resolve(version + "/ha"), Map.of());
+                    configDir,
+                    absolute,
+                    postgresRoot.resolve(version + "/bin"),
+                    absolute.resolve(version + "/ha"),
+                    Map.of());
         }
 
         /** Returns the installed major versions of the PostgreSQL server. */
         TreeSet<Integer> installedVersions() {
             return Stream.ofNullable(postgresRoot.toFile().list())
                     .flatMap(Stream::of)
-                    .filter(entry -> entry.matches("\\d{2,3}") && Files.isExecutable(postgresRoot.resolve(entry + "/bin/postgres")))
+                    .filter(entry -> entry.matches("\\d{2,3}")
+                            && Files.isExecutable(postgresRoot.resolve(entry + "/bin/postgres")))
                     .map(Integer::valueOf)
                     .collect(Collectors.toCollection(TreeSet::new));
         }
@@ -79,19 +86,23 @@ final class Machine {
     private boolean exiting;
 
     /** Checks the machine. Its default address is that of the interface with the route to {@code other}. */
-    Machine(Options options, Path configDir, boolean witness, String other) throws IOException, ConfigException, InterruptedException {
+    Machine(Options options, Path configDir, boolean witness, String other)
+            throws IOException, ConfigException, InterruptedException {
         SetupCommand.requireRoot();
         this.options = options;
         this.configDir = configDir;
         requireService();
         requireNoConfiguration();
         this.node = new Node(
-                options.name.isPresent() ? options.name.get() : SetupCommand.execute("uname", "-n").split("\\.")[0],
+                options.name.isPresent()
+                        ? options.name.get()
+                        : SetupCommand.execute("uname", "-n").split("\\.")[0],
                 options.address.isPresent() ? options.address.get() : addressTowards(other),
                 options.port,
                 witness);
         if (!SetupCommand.postgres().can("-w", options.base.toAbsolutePath())) {
-            throw new SetupException("the user postgres may not write to " + options.base + ": create that directory and chown it to postgres");
+            throw new SetupException("the user postgres may not write to " + options.base
+                    + ": create that directory and chown it to postgres");
         }
         this.debian = witness ? Optional.empty() : DebianServer.onPort(node.port());
         reservePorts();
@@ -108,7 +119,8 @@ final class Machine {
 
     private static void requireService() throws SetupException, InterruptedException {
         try {
-            if (SetupCommand.execute("systemctl", "show", "--property=LoadState", "pgregent").endsWith("=loaded")) {
+            if (SetupCommand.execute("systemctl", "show", "--property=LoadState", "pgregent")
+                    .endsWith("=loaded")) {
                 return;
             }
         } catch (IOException noSystemd) {
@@ -126,8 +138,10 @@ final class Machine {
                                 .filter(Files::exists))
                 .findFirst();
         if (existing.isPresent()) {
-            throw new SetupException(existing.get() + " exists, so this machine is already configured: see 'regentctl list'."
-                    + " To start again, run 'systemctl disable --now pgregent' and move the files in " + configDir + " away");
+            throw new SetupException(
+                    existing.get() + " exists, so this machine is already configured: see 'regentctl list'."
+                            + " To start again, run 'systemctl disable --now pgregent' and move the files in "
+                            + configDir + " away");
         }
     }
 
@@ -137,7 +151,8 @@ final class Machine {
             socket.connect(new InetSocketAddress(other, Node.REST_PORT));
             return socket.getLocalAddress().getHostAddress();
         } catch (IOException | UncheckedIOException e) {
-            throw new SetupException("could not determine this machine's address (" + e.getMessage() + "): specify --address");
+            throw new SetupException(
+                    "could not determine this machine's address (" + e.getMessage() + "): specify --address");
         }
     }
 
@@ -149,7 +164,8 @@ final class Machine {
             try {
                 socket.bind(endpoint.resolve(), 1000);
             } catch (IOException e) {
-                if (endpoint.port() != node.port() || debian.filter(DebianServer::running).isEmpty()) {
+                if (endpoint.port() != node.port()
+                        || debian.filter(DebianServer::running).isEmpty()) {
                     throw new SetupException("cannot listen on " + endpoint + " (" + e.getMessage() + "): stop the"
                             + " program that 'ss -ltnp' shows for that port, or correct --address");
                 }
@@ -166,8 +182,8 @@ final class Machine {
         if (debian.get().running() && !debian.get().isEmpty()) {
             throw new SetupException(server + " contains data: " + remedy);
         }
-        confirm("The new node replaces " + server + ", which is " + (debian.get().running() ? "empty" : "stopped")
-                + ". That server will be disabled; its files stay.");
+        confirm("The new node replaces " + server + ", which is "
+                + (debian.get().running() ? "empty" : "stopped") + ". That server will be disabled; its files stay.");
     }
 
     void confirm(String plan) throws SetupException {
@@ -234,8 +250,10 @@ final class Machine {
             }
             SetupCommand.execute("systemctl", "enable", "--now", "pgregent");
         } catch (IOException e) {
-            throw new SetupException(e.getMessage() + ". The configuration in " + configDir + " is complete: remove the cause"
-                    + " ('journalctl -u pgregent' may show it), then run 'systemctl enable --now pgregent' on " + node.name());
+            throw new SetupException(
+                    e.getMessage() + ". The configuration in " + configDir + " is complete: remove the cause"
+                            + " ('journalctl -u pgregent' may show it), then run 'systemctl enable --now pgregent' on "
+                            + node.name());
         }
     }
 

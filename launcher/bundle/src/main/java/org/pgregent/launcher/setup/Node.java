@@ -14,10 +14,12 @@ record Node(String name, String address, int port, boolean witness) {
 
     Node {
         requireName("node name", name);
-        if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}") || new HostPort(address, port).isWildcard()
+        if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}")
+                || new HostPort(address, port).isWildcard()
                 || address.contains(":") && !IPAddress.isValidIPv6(address)) {
-            throw new IllegalArgumentException("the address '" + address
-                    + "' is invalid: specify the IP address or host name at which the other nodes reach this one, without a port");
+            throw new IllegalArgumentException(
+                    "the address '" + address
+                            + "' is invalid: specify the IP address or host name at which the other nodes reach this one, without a port");
         }
         if (port < 1024 || port > 65535) {
             throw new IllegalArgumentException("the port " + port + " is invalid: use one from 1024 to 65535");
@@ -46,7 +48,8 @@ record Node(String name, String address, int port, boolean witness) {
     static ServerList serversOf(List<Node> nodes) {
         List<ServerList.Server> servers = new ArrayList<>();
         for (Node node : nodes) {
-            servers.add(new ServerList.Server(servers.size() + 1, ServerList.address(node.address), node.name, node.witness));
+            servers.add(new ServerList.Server(
+                    servers.size() + 1, ServerList.address(node.address), node.name, node.witness));
         }
         return new ServerList(1, servers);
     }

@@ -63,12 +63,15 @@ final class NodeFiles {
             entry("bootstrap.dcs.synchronous_mode", "a commit waits for one standby, if any is available"),
             entry("bootstrap.dcs.failsafe_mode", "the primary outlasts a DCS outage if it reaches all members"),
             entry("bootstrap.dcs.postgresql.use_pg_rewind", "a former primary rejoins without a new base backup"),
-            entry("bootstrap.dcs.postgresql.custom_conf", "the former postgresql.conf is not read; its settings are here"),
+            entry(
+                    "bootstrap.dcs.postgresql.custom_conf",
+                    "the former postgresql.conf is not read; its settings are here"),
             entry("bootstrap.dcs.postgresql.pg_hba", "the whole of pg_hba.conf, on all nodes"));
 
     private NodeFiles() {}
 
-    static Channel.Install installation(Node node, PublicKey key, Authority ca, ClusterSettings settings, ServerList servers)
+    static Channel.Install installation(
+            Node node, PublicKey key, Authority ca, ClusterSettings settings, ServerList servers)
             throws GeneralSecurityException, IOException {
         return new Channel.Install(
                 settings.neededBy(node),
@@ -79,7 +82,8 @@ final class NodeFiles {
     }
 
     /** Returns the files' contents by name. The agent's own file is last, because it cannot start without that. */
-    static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout) throws CtlException {
+    static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
+            throws CtlException {
         ServerList servers = ServerList.parse(install.servers());
         Map<String, String> files = new LinkedHashMap<>();
         files.put(CA_CERTIFICATE, install.caCertificate());
@@ -87,7 +91,9 @@ final class NodeFiles {
         files.put(CERTIFICATE, install.certificate());
         files.put(KEY, Authority.pem(key));
         files.put(ServerList.FILE, servers.text());
-        files.put(NODE, """
+        files.put(
+                NODE,
+                """
                 # The settings of this node. After a change, run 'systemctl reload pgregent'. Settings of the whole cluster,
                 # such as PostgreSQL parameters and pg_hba, are in the DCS: change them with 'regentctl edit-config'.
                 """ + yaml(node(node, servers.find(node.name()).orElseThrow().id(), install.settings(), layout)));
@@ -100,14 +106,16 @@ final class NodeFiles {
         String key = layout.config().resolve(KEY).toString();
         Map<String, Object> document = ordered("scope", settings.scope(), "name", node.name());
         document.put("regent", node.witness() ? Map.of("witness", true) : Map.of("minimum_ttl", 5));
-        Map<String, Object> embedded = ordered("id", id, "data_dir", layout.quorum().toString(), "secret", settings.quorumSecret());
+        Map<String, Object> embedded =
+                ordered("id", id, "data_dir", layout.quorum().toString(), "secret", settings.quorumSecret());
         embedded.putAll(ordered("cacert", ca, "cert", certificate, "key", key));
         document.put("zookeeper", Map.of("embedded", embedded));
         if (node.witness()) {
             return document;
         }
         String rest = node.at(Node.REST_PORT).toString();
-        Map<String, Object> restapi = ordered("listen", rest, "connect_address", rest, "authentication", credentials(settings.rest()));
+        Map<String, Object> restapi =
+                ordered("listen", rest, "connect_address", rest, "authentication", credentials(settings.rest()));
         restapi.putAll(ordered("cafile", ca, "certfile", certificate, "keyfile", key));
         document.put("restapi", restapi);
 
@@ -120,7 +128,9 @@ final class NodeFiles {
         Map<String, Object> superuser = credentials(settings.superuser());
         Map<String, Object> replication = credentials(settings.replication());
         // Only nodes have a certificate from this CA. Clients older than PostgreSQL 15 cannot verify an IP address.
-        Stream.of(superuser, replication).forEach(user -> user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca, "require_auth", "!password")));
+        Stream.of(superuser, replication)
+                .forEach(user ->
+                        user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca, "require_auth", "!password")));
         postgresql.put("authentication", ordered("superuser", superuser, "replication", replication));
         postgresql.put("parameters", ordered("ssl", "on", "ssl_cert_file", certificate, "ssl_key_file", key));
         document.put("postgresql", postgresql);
@@ -141,12 +151,20 @@ final class NodeFiles {
         // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
         Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 2, "retry_timeout", 3);
         dcs.putAll(ordered("synchronous_mode", "quorum", "failsafe_mode", true));
-        List<String> hba = List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
+        List<String> hba =
+                List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
         dcs.put("postgresql", ordered("use_pg_rewind", true, "pg_hba", hba));
-        Map<String, Object> bootstrap = ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
+        Map<String, Object> bootstrap =
+                ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
         if (adopted.isEmpty()) {
             // Every machine has the locale C.UTF-8, so a standby can always open the databases.
-            bootstrap.put("initdb", List.of("data-checksums", Map.of("encoding", "UTF8"), Map.of("locale", "C.UTF-8"), Map.of("auth", "scram-sha-256")));
+            bootstrap.put(
+                    "initdb",
+                    List.of(
+                            "data-checksums",
+                            Map.of("encoding", "UTF8"),
+                            Map.of("locale", "C.UTF-8"),
+                            Map.of("auth", "scram-sha-256")));
         }
         return "# These settings are used once, to create the cluster. Later changes need 'regentctl edit-config'.\n"
                 + yaml(Map.of("bootstrap", bootstrap));
@@ -180,7 +198,10 @@ final class NodeFiles {
 
     /** Lets the agent and PostgreSQL read a file, but not change it. */
     static void shareWithPostgres(Path file) throws IOException {
-        Files.setAttribute(file, "posix:group", file.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName("postgres"));
+        Files.setAttribute(
+                file,
+                "posix:group",
+                file.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName("postgres"));
         Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
     }
 }

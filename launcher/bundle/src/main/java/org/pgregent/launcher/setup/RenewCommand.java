@@ -35,15 +35,19 @@ public final class RenewCommand extends SetupCommand {
         NodeFiles.create(next, Authority.pem(renewed));
         NodeFiles.shareWithPostgres(next);
         Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
-        System.out.println(file + " is valid until " + Authority.expiry(renewed) + ", and the CA until " + Authority.expiry(ca.certificate()) + ".");
+        System.out.println(file + " is valid until " + Authority.expiry(renewed) + ", and the CA until "
+                + Authority.expiry(ca.certificate()) + ".");
 
         // The agent notices the new file by itself, but PostgreSQL reads it only at a reload.
-        Optional<String> data = config.text("postgresql.data_dir").filter(directory -> Files.exists(Path.of(directory, "postmaster.pid")));
+        Optional<String> data = config.text("postgresql.data_dir")
+                .filter(directory -> Files.exists(Path.of(directory, "postmaster.pid")));
         if (data.isPresent()) {
-            String pgCtl = Path.of(config.text("postgresql.bin_dir").orElse(""), "pg_ctl").toString();
+            String pgCtl = Path.of(config.text("postgresql.bin_dir").orElse(""), "pg_ctl")
+                    .toString();
             AsUser.Result result = postgres().run(List.of(pgCtl, "reload", "-D", data.get()), new byte[0]);
             if (result.code() != 0) {
-                throw new SetupException("PostgreSQL was not reloaded (" + result.output().strip() + "): if it is running, execute SELECT pg_reload_conf()");
+                throw new SetupException("PostgreSQL was not reloaded ("
+                        + result.output().strip() + "): if it is running, execute SELECT pg_reload_conf()");
             }
         }
     }

@@ -27,7 +27,10 @@ abstract class SetupCommand implements Callable<Integer> {
     static final Path CONFIG_DIR = Path.of("/etc/pgregent");
 
     @SuppressWarnings("UnusedVariable") // read by picocli through reflection
-    @Option(names = {"-h", "--help"}, usageHelp = true, description = "Show this help.")
+    @Option(
+            names = {"-h", "--help"},
+            usageHelp = true,
+            description = "Show this help.")
     private boolean help;
 
     /** Hidden, because the systemd unit reads only the default directory. Tests run several nodes on one machine. */
@@ -45,7 +48,8 @@ abstract class SetupCommand implements Callable<Integer> {
         }
     }
 
-    abstract void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException;
+    abstract void run()
+            throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException;
 
     static String describe(Exception e) {
         return e instanceof FileSystemException file && file.getReason() == null
@@ -80,7 +84,10 @@ abstract class SetupCommand implements Callable<Integer> {
 
     /** Runs a program and returns its output. */
     static String execute(String... command) throws IOException, InterruptedException {
-        Process process = new ProcessBuilder(command).redirectErrorStream(true).directory(new File("/")).start();
+        Process process = new ProcessBuilder(command)
+                .redirectErrorStream(true)
+                .directory(new File("/"))
+                .start();
         process.getOutputStream().close();
         String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
         if (process.waitFor() != 0) {

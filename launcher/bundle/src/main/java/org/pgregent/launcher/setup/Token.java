@@ -32,11 +32,13 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
     static Token create(HostPort inviter, X509Certificate ca, Duration lifetime) throws GeneralSecurityException {
         byte[] secret = new byte[SECRET_BYTES];
         new SecureRandom().nextBytes(secret);
-        return new Token(inviter, pinOf(ca), secret, Instant.now().plus(lifetime).truncatedTo(ChronoUnit.SECONDS));
+        return new Token(
+                inviter, pinOf(ca), secret, Instant.now().plus(lifetime).truncatedTo(ChronoUnit.SECONDS));
     }
 
     static byte[] pinOf(X509Certificate certificate) throws NoSuchAlgorithmException {
-        return MessageDigest.getInstance("SHA-256").digest(certificate.getPublicKey().getEncoded());
+        return MessageDigest.getInstance("SHA-256")
+                .digest(certificate.getPublicKey().getEncoded());
     }
 
     String text() throws IOException {

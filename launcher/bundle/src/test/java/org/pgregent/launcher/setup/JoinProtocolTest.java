@@ -32,7 +32,8 @@ class JoinProtocolTest {
     @Test
     void anImpostorWithTheCasCertificateButAnotherKeyReceivesNothing() throws Exception {
         Authority ca = Authority.create("main");
-        assertReceivesNothing(ca, new Authority(ca.certificate(), Authority.newKeys().getPrivate()));
+        assertReceivesNothing(
+                ca, new Authority(ca.certificate(), Authority.newKeys().getPrivate()));
     }
 
     /** The user postgres can read a node's key, so a certificate from the CA must not be enough either. */
@@ -75,9 +76,15 @@ class JoinProtocolTest {
                 new Node("n1", "10.0.0.1", 5432, false),
                 new Node("n2", "fd00::2", 5432, false),
                 new Node("w", "w.example.org", 5432, true)));
-        assertThat(ServerList.parse(first.text() + "postgresql: {bin_dir: /tmp}\n")).isEqualTo(first);
+        assertThat(ServerList.parse(first.text() + "postgresql: {bin_dir: /tmp}\n"))
+                .isEqualTo(first);
         ServerList grown = first.with("n4", "10.0.0.4", false);
         ServerList.Server removed = grown.find("n4").orElseThrow();
-        assertThat(grown.without(removed).with("n5", "10.0.0.5", false).find("n5").orElseThrow().id()).isGreaterThan(removed.id());
+        assertThat(grown.without(removed)
+                        .with("n5", "10.0.0.5", false)
+                        .find("n5")
+                        .orElseThrow()
+                        .id())
+                .isGreaterThan(removed.id());
     }
 }

@@ -38,8 +38,8 @@ final class RemoveNodeCommand extends CtlCommand {
         QuorumAdmin quorum = new QuorumAdmin(connector(), directory);
         ServerList servers = quorum.refresh();
         ServerList.Server server = servers.find(name)
-                .orElseThrow(() -> new CtlException(
-                        name + " is not a node of this cluster, or is already removed. The nodes are " + servers.names()));
+                .orElseThrow(() -> new CtlException(name
+                        + " is not a node of this cluster, or is already removed. The nodes are " + servers.names()));
         if (connector().config().text("name").equals(Optional.of(name))) {
             throw new CtlException(name + " is this node: run the command on a node that remains");
         }
@@ -48,7 +48,8 @@ final class RemoveNodeCommand extends CtlCommand {
         if (running.isPresent()) {
             throw new CtlException(name + " is still a member: "
                     + (running.get().leads() ? "run 'regentctl switchover', because it is the leader, then " : "")
-                    + "run 'systemctl disable --now pgregent' on " + name + ", and wait until 'regentctl list' omits it");
+                    + "run 'systemctl disable --now pgregent' on " + name
+                    + ", and wait until 'regentctl list' omits it");
         }
         ServerList next = servers.without(server);
         terminal().println("The nodes " + next.names() + " remain. " + next.tolerance());

@@ -20,8 +20,8 @@ public record ServerList(long version, List<Server> servers) {
     public static final List<Integer> PORTS = List.of(2888, 3888, 2181);
 
     private static final Pattern VERSION = Pattern.compile("(?m)^ +servers_version: *(\\d{1,9})\\b");
-    private static final Pattern SERVER = Pattern.compile(
-            "(?m)^ +(\\d{1,3}): *['\"]?([\\w.:\\[\\]-]+)['\"]?(?: +# ([\\w.-]+)( \\(witness\\))?)?");
+    private static final Pattern SERVER =
+            Pattern.compile("(?m)^ +(\\d{1,3}): *['\"]?([\\w.:\\[\\]-]+)['\"]?(?: +# ([\\w.-]+)( \\(witness\\))?)?");
 
     /** A server; {@code address} has the format {@code host:peerPort:electionPort:clientPort}. */
     public record Server(int id, String address, String name, boolean witness) {
