@@ -83,9 +83,9 @@ public final class JoinCommand extends SetupCommand {
     }
 
     private static String readToken() throws IOException {
-        Console console = System.console();
-        if (console != null) {
-            return new String(Objects.requireNonNullElse(console.readPassword("Token: "), new char[0]));
+        Optional<Console> console = Optional.ofNullable(System.console());
+        if (console.isPresent()) {
+            return new String(Objects.requireNonNullElse(console.get().readPassword("Token: "), new char[0]));
         }
         return Objects.requireNonNullElse(
                 new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");

@@ -1,6 +1,5 @@
 package org.pgregent.launcher.setup;
 
-import java.io.Console;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.DatagramSocket;
@@ -13,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -67,7 +67,7 @@ final class Machine {
         }
 
         /** Returns the installed major versions of the PostgreSQL server. */
-        TreeSet<Integer> installedVersions() {
+        SortedSet<Integer> installedVersions() {
             return Stream.ofNullable(postgresRoot.toFile().list())
                     .flatMap(Stream::of)
                     .filter(entry -> entry.matches("\\d{2,3}")
@@ -191,9 +191,10 @@ final class Machine {
         if (options.yes) {
             return;
         }
-        Console console = System.console();
-        String answer = console == null ? null : console.readLine("Continue? [y/N] ");
-        if (answer == null || !answer.strip().matches("(?i)y|yes")) {
+        String answer = Optional.ofNullable(System.console())
+                .map(console -> console.readLine("Continue? [y/N] "))
+                .orElse("");
+        if (!answer.strip().matches("(?i)y|yes")) {
             throw new SetupException("not confirmed, so nothing was changed. Without a terminal, use --yes");
         }
     }
