@@ -90,6 +90,7 @@ class KeysTakeEffectTest {
             "restapi.cafile",
             "restapi.ciphers",
             "restapi.verify_client",
+            "restapi.verify_members",
             "restapi.https_extra_headers");
 
     private static final Set<String> DCS_SECTIONS =

@@ -342,7 +342,7 @@ class SetupIT {
         n1.run(
                         "sh",
                         "-c",
-                        "cp $0/n1/* $1 && chown root:postgres $1/* && chmod 640 $1/* && chmod 600 $1/ca.key",
+                        "cp $0/n1/* $1 && cd $1 && chown root:postgres * && chmod 600 ca.key && chmod 640 *.yml *.crt node.key",
                         out.toString(),
                         n1.etc.toString())
                 .succeeds();

@@ -110,10 +110,15 @@ class SetupInContainersIT {
         System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
 
         for (String name : List.of("n2", "n3", "n4")) {
-            on(name, "dpkg -i /pgregent.deb && systemctl is-active pgregent").succeeds();
+            assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("systemctl restart pgregent");
+            on(name, "systemctl restart pgregent").succeeds();
+            SetupProcess.await(
+                    "a healthy cluster",
+                    () -> on(name, "regentctl health").process().waitFor() == 0);
         }
         awaitMoreRows();
-        System.out.println("MEASURED client errors while the package was upgraded: " + errors.get());
+        System.out.println(
+                "MEASURED client errors while the package was upgraded and the agents were restarted: " + errors.get());
         finished = true;
         writer.get();
         Set<Long> stored = new HashSet<>();

@@ -113,12 +113,22 @@ public record RestConfig(
                         section.texts("http_extra_headers"),
                         section.texts("https_extra_headers"),
                         choice(ServerTokens.class, section, "server_tokens")),
-                files(ctl, Optional.empty()),
+                files(ctl, memberCa(section)),
                 (int) section.integerOrDefault("thread_pool_size"),
                 (int) section.integerOrDefault("request_queue_size"),
                 ctlAuth.text("username")
                         .flatMap(user -> ctlAuth.text("password").map(password -> user + ":" + password))
                         .or(() -> auth));
+    }
+
+    private static Optional<Path> memberCa(Section section) {
+        if (section.flag("verify_members") && !section.has("cafile")) {
+            section.problem(
+                    "verify_members",
+                    "needs " + section.at("cafile"),
+                    "specify the CA that signed the members' certificates");
+        }
+        return section.path("cafile").filter(file -> section.flag("verify_members"));
     }
 
     private static Optional<String> credentials(Section auth) {

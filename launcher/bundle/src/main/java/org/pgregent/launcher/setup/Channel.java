@@ -21,6 +21,8 @@ import java.security.NoSuchAlgorithmException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
@@ -174,8 +176,11 @@ final class Channel implements AutoCloseable {
 
     /** Reads the first message, with a short timeout because the sender is not yet authenticated. */
     Hello receiveHello() throws IOException {
-        socket.setSoTimeout(HELLO_MILLIS);
+        // A read timeout alone would let a sender keep its connection forever with one byte at a time.
+        CompletableFuture<Void> timeout = CompletableFuture.runAsync(
+                this::close, CompletableFuture.delayedExecutor(HELLO_MILLIS, TimeUnit.MILLISECONDS));
         Hello hello = receive(Hello.class);
+        timeout.cancel(false);
         socket.setSoTimeout(REPLY_MILLIS / 5);
         return hello;
     }

@@ -74,7 +74,8 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                                 "-v",
                                 "VERBOSITY=terse",
                                 "postgres"),
-                        statements.getBytes(StandardCharsets.UTF_8));
+                        // An operator or function that a user has created must not run as the superuser.
+                        ("SET search_path = pg_catalog;\n" + statements).getBytes(StandardCharsets.UTF_8));
         if (result.code() != 0) {
             throw new SetupException("could not query the PostgreSQL server " + this + " on port " + port + ": "
                     + result.output().strip() + ". Make 'sudo -u postgres psql' work, or use another --port");
@@ -90,13 +91,15 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         if (!sql("SELECT pg_is_in_recovery()").equals("f")) {
             throw new SetupException("the PostgreSQL server " + this + " is a standby: adopt its primary instead");
         }
+        // Without a host, the connection could go to a socket in /tmp, where any user can create one.
+        String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
         AsUser.Result result = SetupCommand.postgres()
                 .run(
                         Jvm.command(
                                 Jvm.ownClassPath(),
                                 "--generate-config",
                                 "--dsn",
-                                "user=postgres dbname=postgres port=" + port),
+                                "user=postgres dbname=postgres host='" + socket + "' port=" + port),
                         new byte[0]);
         Document document;
         try {
@@ -149,17 +152,18 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         return Document.strings((Map<?, ?>) document.at(List.of(path)).orElse(Map.of()));
     }
 
-    /** Creates the agent's roles, or sets their passwords if an earlier attempt has created them. */
+    /** Creates the agent's roles. Existing ones are dropped, because their members would become superusers. */
     void createRoles(ClusterSettings cluster) throws IOException, InterruptedException {
         // The first settings keep the passwords out of the server log, whatever logging is configured.
         sql("""
                 SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
                 SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
                 SET pg_stat_statements.track_utility = off; SET password_encryption = 'scram-sha-256';
+                SET client_min_messages = warning;
                 BEGIN;
-                SELECT 'CREATE ROLE ' || name FROM unnest(ARRAY['%1$s', '%3$s']) AS name WHERE to_regrole(name) IS NULL \\gexec
-                ALTER ROLE %1$s LOGIN SUPERUSER PASSWORD '%2$s';
-                ALTER ROLE %3$s LOGIN REPLICATION PASSWORD '%4$s';
+                DROP ROLE IF EXISTS %1$s, %3$s;
+                CREATE ROLE %1$s LOGIN SUPERUSER PASSWORD '%2$s';
+                CREATE ROLE %3$s LOGIN REPLICATION PASSWORD '%4$s';
                 COMMIT;
                 """.formatted(
                         cluster.superuser().name(),

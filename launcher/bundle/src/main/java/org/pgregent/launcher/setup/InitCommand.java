@@ -178,6 +178,7 @@ public final class InitCommand extends SetupCommand {
                   * It is RESTARTED, and is unavailable for about half a minute. The agent then runs it in place of Debian.
                   * The roles %s and %s are created. Other roles and their passwords stay.
                   * Its parameters and pg_hba.conf apply to all nodes, and are then changed with 'regentctl edit-config'.
+                    Anyone who reaches the REST API can read them, so move passwords in them to files first.
                   * It gets a TLS certificate from the cluster's new CA, and each commit waits for a standby.""".formatted(
                         server,
                         server.dataDir(),
@@ -236,7 +237,7 @@ public final class InitCommand extends SetupCommand {
                 %s
 
                 Copy each node's files to %s on its machine, and run there as root:
-                  chown root:postgres %4$s/* && chmod 640 %4$s/* && chmod 600 %4$s/%s
+                  cd %4$s && chown root:postgres * && chmod 600 %s && chmod 640 *.yml *.crt node.key
                   systemctl disable --now postgresql     # if Debian's own server uses port %s
                   systemctl enable --now pgregent""".formatted(
                         servers.names(), directory, servers.tolerance(), configDir, NodeFiles.CA_KEY, local.port));

@@ -172,8 +172,8 @@ final class Invitation implements AutoCloseable {
             guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
             Channel.requireReachable(token.inviter().host(), node.endpoints());
             guests.add(guest);
-            System.out.println(
-                    node.name() + " (" + node.address() + ") has joined" + (node.witness() ? " as a witness." : "."));
+            System.out.println(node.name() + " (" + node.address() + ") has joined from "
+                    + guest.channel().peer() + (node.witness() ? " as a witness." : "."));
         } catch (IOException e) {
             System.out.println(node.name() + " could not join: " + Channel.describe(e));
             guest.channel().fail(Channel.describe(e));

@@ -51,9 +51,12 @@ public final class InviteCommand extends SetupCommand {
             try {
                 QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
                 ServerList before = quorum.refresh();
+                ClusterState running =
+                        connector.cluster(Optional.empty(), Optional.empty()).state();
                 Node node = invitation
                         .gather(1, endpoints, candidate -> {
-                            if (!isListed(candidate, before)) {
+                            if (!isListed(candidate, before)
+                                    || running.member(candidate.name()).isPresent()) {
                                 candidate.requireNewIn(before);
                             }
                         })
@@ -93,12 +96,15 @@ public final class InviteCommand extends SetupCommand {
 
     private ClusterSettings settings(ClientConfig config) throws IOException {
         Path version = Path.of(text(config, "postgresql.data_dir"), "PG_VERSION");
-        if (!Files.exists(version)) {
-            throw new SetupException(version + " does not exist: run 'regent invite' on a node that has the database");
+        // The content is not shown, because postgres could have linked the file to one that only root may read.
+        String major = Files.isRegularFile(version) ? Files.readString(version).strip() : "";
+        if (!major.matches("\\d{2,3}")) {
+            throw new SetupException(
+                    version + " is missing or invalid: run 'regent invite' on a node that has the database");
         }
         return new ClusterSettings(
                 text(config, "scope"),
-                Integer.parseInt(Files.readString(version).strip()),
+                Integer.parseInt(major),
                 text(config, "zookeeper.embedded.secret"),
                 user(config, "restapi.authentication"),
                 user(config, "postgresql.authentication.superuser"),

@@ -116,7 +116,7 @@ final class NodeFiles {
         String rest = node.at(Node.REST_PORT).toString();
         Map<String, Object> restapi =
                 ordered("listen", rest, "connect_address", rest, "authentication", credentials(settings.rest()));
-        restapi.putAll(ordered("cafile", ca, "certfile", certificate, "keyfile", key));
+        restapi.putAll(ordered("cafile", ca, "certfile", certificate, "keyfile", key, "verify_members", true));
         document.put("restapi", restapi);
 
         String address = node.at(node.port()).toString();

@@ -72,6 +72,11 @@ final class RestKeys {
                                         + " any host instead of only from this host and the members")
                         .withDefault(false)
                         .reloads(),
+                flag(
+                                "restapi.verify_members",
+                                "verify the other members' certificates against restapi.cafile before sending them a request; Patroni does not")
+                        .withDefault(false)
+                        .reloads(),
                 key(Kind.MAP, "restapi.http_extra_headers", "extra headers added to all responses")
                         .reloads()
                         .env(),

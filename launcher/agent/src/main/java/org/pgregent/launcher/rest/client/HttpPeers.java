@@ -47,7 +47,7 @@ public final class HttpPeers implements Peers {
     }
 
     /**
-     * Creates the HTTP client. As in Patroni, it does not verify the members' certificates, so an impostor could
+     * Creates the HTTP client. Unless restapi.verify_members is on, it accepts any certificate, as Patroni does, so an impostor could
      * receive a password. The password is therefore sent only with POST requests, which require it.
      */
     private static TlsClient tlsClient(TlsFiles tlsFiles) throws IOException {

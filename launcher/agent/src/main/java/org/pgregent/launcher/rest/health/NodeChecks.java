@@ -270,12 +270,14 @@ public final class NodeChecks {
             long days = Duration.between(now, expiry).toDays();
             return days >= CERTIFICATE_WARNING_DAYS
                     ? Optional.empty()
-                    : Optional.of(new Finding(
-                            Check.CERTIFICATE,
-                            days < CERTIFICATE_CRITICAL_DAYS,
-                            "The certificate %s on %s %s at %s"
-                                    .formatted(file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                            "Renew it, and run 'regentctl reload'"));
+                    : Optional.of(
+                            new Finding(
+                                    Check.CERTIFICATE,
+                                    days < CERTIFICATE_CRITICAL_DAYS,
+                                    "The certificate %s on %s %s at %s"
+                                            .formatted(
+                                                    file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
+                                    "Run 'regent renew' there, or if the certificate is your own, replace it and run 'regentctl reload'"));
         } catch (IOException e) {
             return Optional.of(warning(
                     Check.CERTIFICATE,
