@@ -33,6 +33,13 @@ import org.slf4j.LoggerFactory;
 public final class ZooKeeperTls {
 
     private static final Logger LOG = LoggerFactory.getLogger(ZooKeeperTls.class);
+
+    /**
+     * ZooKeeper reads the key store for every connection. PKCS #12 would stretch the password each time, which is so
+     * slow that clients of a busy server time out. A random password needs no stretching.
+     */
+    public static final String KEY_STORE_TYPE = "JKS";
+
     private static final String[] KEY_TYPES = {"RSA", "EC", "EdDSA", "DSA"};
 
     private final TlsSettings settings;
@@ -51,7 +58,7 @@ public final class ZooKeeperTls {
             // Unexpected: the TLS files were validated a moment ago, when the configuration was parsed.
             throw new UncheckedIOException(e);
         }
-        this.keyStore = directory.resolve(name + ".p12");
+        this.keyStore = directory.resolve(name + ".jks");
         this.trustStore = directory.resolve(name + "-trust.pem");
         byte[] random = new byte[24];
         new SecureRandom().nextBytes(random);
@@ -86,7 +93,7 @@ public final class ZooKeeperTls {
             return;
         }
         try {
-            KeyStore store = KeyStore.getInstance("PKCS12");
+            KeyStore store = KeyStore.getInstance(KEY_STORE_TYPE);
             store.load(null, null);
             store.setKeyEntry("own", keys.getPrivateKey(alias), password.toCharArray(), chain);
             replace(keyStore, out -> store.store(out, password.toCharArray()));
@@ -180,7 +187,7 @@ public final class ZooKeeperTls {
         keyStore().ifPresent(file -> {
             config.setProperty("zookeeper.ssl.keyStore.location", file.toString());
             config.setProperty("zookeeper.ssl.keyStore.password", password);
-            config.setProperty("zookeeper.ssl.keyStore.type", "PKCS12");
+            config.setProperty("zookeeper.ssl.keyStore.type", KEY_STORE_TYPE);
         });
         trustStore().ifPresent(file -> {
             config.setProperty("zookeeper.ssl.trustStore.location", file.toString());

@@ -53,7 +53,7 @@ final class PeerProperties {
         for (String use : new String[] {"ssl.", "ssl.quorum."}) {
             properties.setProperty(use + "enabledProtocols", "TLSv1.3,TLSv1.2");
             properties.setProperty(use + "clientAuth", "need");
-            properties.setProperty(use + "keyStore.type", "PKCS12");
+            properties.setProperty(use + "keyStore.type", ZooKeeperTls.KEY_STORE_TYPE);
             tls.keyStore().ifPresent(file -> properties.setProperty(use + "keyStore.location", file.toString()));
             properties.setProperty(use + "trustStore.type", "PEM");
             tls.trustStore().ifPresent(file -> properties.setProperty(use + "trustStore.location", file.toString()));
