@@ -40,6 +40,7 @@ class SetupIT {
             enable)
                 [ ! -e "$MACHINE/etc/bootstrap.yml" ] ||
                     sed -i 's/ ttl: 9/ ttl: 30/; s/retry_timeout: 3/retry_timeout: 10/' "$MACHINE/etc/bootstrap.yml"
+                touch "$MACHINE/agent.log"
                 cd / && HOME=$MACHINE/lib setsid setpriv --reuid postgres --regid postgres --init-groups "$REGENT" "$MACHINE/etc" >>"$MACHINE/agent.log" 2>&1 </dev/null & ;;
             esac
             """;

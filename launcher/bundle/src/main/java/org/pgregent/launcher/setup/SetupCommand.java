@@ -1,5 +1,7 @@
 package org.pgregent.launcher.setup;
 
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -17,6 +19,7 @@ import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.HttpMemberApi;
 import org.pgregent.launcher.ctl.client.ServerList;
 import org.pgregent.launcher.security.AsUser;
+import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -39,6 +42,10 @@ abstract class SetupCommand implements Callable<Integer> {
 
     @Override
     public final Integer call() throws InterruptedException {
+        // ZooKeeper's client may log a stack trace when it is closed. Real failures arrive as exceptions.
+        if (LoggerFactory.getLogger("org.apache.zookeeper") instanceof Logger zooKeeper) {
+            zooKeeper.setLevel(Level.OFF);
+        }
         try {
             run();
             return 0;
