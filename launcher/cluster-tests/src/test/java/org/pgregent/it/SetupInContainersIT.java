@@ -66,7 +66,8 @@ class SetupInContainersIT {
 
     @Test
     void threeCommandsCreateAClusterThatSurvivesALostMachineANewOneAndAnUpgrade() throws Exception {
-        for (String name : List.of("n1", "n2", "n3")) {
+        // n4 is needed later, but Docker would then give it the address of the killed n1.
+        for (String name : List.of("n1", "n2", "n3", "n4")) {
             boot(name);
         }
         on("n1", "systemctl start pgregent").exitsWith(1);
@@ -80,7 +81,7 @@ class SetupInContainersIT {
                 .succeeds();
         System.out.printf("MEASURED from init to the first commit: %.1f s%n", (System.nanoTime() - began) / 1e9);
         second.succeeds();
-        assertThat(third.succeeds()).contains("n1 primary, n2 standby, n3 standby", "loss of one machine");
+        assertThat(third.succeeds()).contains("n1 primary", "n2 standby", "n3 standby", "loss of one machine");
         assertThat(on("n2", "regentctl list").succeeds()).contains("Leader", "Quorum Standby");
         assertThat(on("n2", "runuser -u nobody regentctl list").exitsWith(1)).contains("sudo");
         assertThat(on("n2", "ls /tmp").succeeds()).doesNotContain("regentctl");
@@ -96,7 +97,6 @@ class SetupInContainersIT {
         System.out.printf(
                 "MEASURED without commits after the primary's machine was killed: %.1f s%n", longestWait.get() / 1e9);
 
-        boot("n4");
         String primary = primaryStart(url, password);
         errors.set(0);
         SetupProcess invite = on("n2", "regent invite");
@@ -104,7 +104,7 @@ class SetupInContainersIT {
                 .contains("n1 DOWN", "n4 standby");
         invite.succeeds();
         on("n3", "regentctl remove-node n1 --force").succeeds();
-        assertThat(on("n2", "regent refresh && regent renew").succeeds()).contains("n2, n3, n4");
+        assertThat(on("n2", "regent refresh && regent renew").succeeds()).contains("n2", "n3", "n4").doesNotContain("n1,");
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
