@@ -9,6 +9,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
@@ -214,9 +215,16 @@ public final class HandoverApi {
     private Reply await(Kind kind, FailoverRequest submitted, Instant requested, ClusterView before, Settings settings)
             throws InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
+        boolean drained = false;
         for (long second = 0; second < seconds; second++) {
             operations.sleep(POLL);
             Optional<ClusterView> now = operations.read();
+            Optional<DrainKey> drain = now.flatMap(ClusterView::drain).map(Versioned::value);
+            if (drain.isPresent() && !drained) {
+                // Otherwise a long drain would outlast this request, and its response could not name the sessions.
+                drained = true;
+                seconds += drain.get().timeout().toSeconds();
+            }
             Optional<String> leader = now.flatMap(HandoverApi::leader);
             if (leader.isPresent() && !leader.equals(leader(before))) {
                 boolean isRequestedCandidate =
