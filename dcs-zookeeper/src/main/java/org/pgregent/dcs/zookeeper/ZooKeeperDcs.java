@@ -19,10 +19,10 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
-import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
+import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,22 +46,19 @@ public final class ZooKeeperDcs implements Dcs {
     private final Watches watches = new Watches();
     private final Sessions sessions;
     private final ReentrantLock granting = new ReentrantLock();
-    private final Optional<HostPort> embedded;
-    private final Runnable afterClose;
+    private final Optional<EmbeddedServerSupervisor> embedded;
 
     /** Creates a client without an embedded server. */
     public ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl) {
-        this(settings, stateDir, ttl, Optional.empty(), () -> {});
+        this(settings, stateDir, ttl, Optional.empty());
     }
 
-    /** {@code embedded} is the client address of this process's server, and {@code afterClose} stops that server. */
-    ZooKeeperDcs(
-            ZooKeeperSettings settings, Path stateDir, Duration ttl, Optional<HostPort> embedded, Runnable afterClose) {
+    /** {@link #close} also stops the embedded server. */
+    ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Optional<EmbeddedServerSupervisor> embedded) {
         this.embedded = embedded;
         this.settings = settings;
         this.stateDir = stateDir;
         this.sessions = new Sessions(settings, stateDir, ttl, watches);
-        this.afterClose = afterClose;
     }
 
     @Override
@@ -235,14 +232,17 @@ public final class ZooKeeperDcs implements Dcs {
 
     @Override
     public List<Server> servers(Duration timeout) {
-        List<CompletableFuture<Server>> probes = settings.hosts().stream()
-                .map(host -> CompletableFuture.supplyAsync(
-                        () -> new Server(
-                                host,
-                                ServerStatus.of(host, sessions.tls, timeout) == ServerStatus.SERVING,
-                                embedded.equals(Optional.of(host))),
-                        probe -> new Thread(probe, "zookeeper-probe").start()))
-                .toList();
+        List<CompletableFuture<Server>> probes =
+                embedded.map(EmbeddedServerSupervisor::votingServers).orElse(settings.hosts()).stream()
+                        .map(host -> CompletableFuture.supplyAsync(
+                                () -> new Server(
+                                        host,
+                                        ServerStatus.of(host, sessions.tls, timeout) == ServerStatus.SERVING,
+                                        embedded.filter(own ->
+                                                        own.clientAddress().equals(host))
+                                                .isPresent()),
+                                probe -> new Thread(probe, "zookeeper-probe").start()))
+                        .toList();
         return probes.stream().map(CompletableFuture::join).toList();
     }
 
@@ -250,7 +250,7 @@ public final class ZooKeeperDcs implements Dcs {
     public void close() {
         watches.clear();
         sessions.close();
-        afterClose.run();
+        embedded.ifPresent(EmbeddedServerSupervisor::close);
     }
 
     /** Runs an operation that needs no lease, and repeats it in a new session if the current one has expired. */

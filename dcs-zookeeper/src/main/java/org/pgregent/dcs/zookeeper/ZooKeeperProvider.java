@@ -41,12 +41,7 @@ public final class ZooKeeperProvider implements DcsProvider {
         }
         EmbeddedServerSupervisor supervisor = EmbeddedServerSupervisor.start(embedded.get());
         try {
-            return new ZooKeeperDcs(
-                    settings,
-                    config.stateDir(),
-                    config.ttl(),
-                    Optional.of(embedded.get().own().client()),
-                    supervisor::close);
+            return new ZooKeeperDcs(settings, config.stateDir(), config.ttl(), Optional.of(supervisor));
         } catch (RuntimeException | Error e) {
             supervisor.close();
             throw e;

@@ -242,6 +242,12 @@ class SetupIT {
         n2.regent("", "refresh").succeeds();
         assertThat(n2.etc.resolve("servers.yml")).hasSameTextualContentAs(n1.etc.resolve("servers.yml"));
         assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
+        SetupProcess.await("health to count n4's DCS server instead of n3's", () -> {
+            SetupProcess health = n1.ctl("health");
+            health.process().waitFor();
+            return health.text().contains("n2 or n4 takes over")
+                    && !health.text().contains("DCS server");
+        });
 
         // Two servers are a majority only if n3 was really removed and n4 really votes.
         n1.sql("CREATE TABLE kept AS SELECT 1");

@@ -104,7 +104,9 @@ class SetupInContainersIT {
                 .contains("n1 DOWN", "n4 standby");
         invite.succeeds();
         on("n3", "regentctl remove-node n1 --force").succeeds();
-        assertThat(on("n2", "regent refresh && regent renew").succeeds()).contains("n2", "n3", "n4").doesNotContain("n1,");
+        assertThat(on("n2", "regent refresh && regent renew").succeeds())
+                .contains("n2", "n3", "n4")
+                .doesNotContain("n1,");
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
@@ -112,9 +114,12 @@ class SetupInContainersIT {
         for (String name : List.of("n2", "n3", "n4")) {
             assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("systemctl restart pgregent");
             on(name, "systemctl restart pgregent").succeeds();
-            SetupProcess.await(
-                    "a healthy cluster",
-                    () -> on(name, "regentctl health").process().waitFor() == 0);
+            SetupProcess.await("two synchronous standbys", () -> {
+                SetupProcess health = on(name, "regentctl health");
+                health.process().waitFor();
+                return health.text().matches("(?s)If the primary fails now, n. or n. takes over .* no commit is lost.*")
+                        && !health.text().contains("DCS server");
+            });
         }
         awaitMoreRows();
         System.out.println(

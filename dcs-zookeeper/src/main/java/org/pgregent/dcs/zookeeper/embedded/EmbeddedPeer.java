@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -177,13 +178,19 @@ final class EmbeddedPeer {
 
     /** Returns the IDs of the voting servers as this server knows them; empty early during startup. */
     Set<Integer> voters() {
+        return voterHosts().keySet();
+    }
+
+    /** Returns the host of each voting server, by ID. */
+    Map<Integer, String> voterHosts() {
         QuorumPeer peer = main.peer;
         if (peer == null || peer.getQuorumVerifier() == null) {
-            return Set.of();
+            return Map.of();
         }
-        return peer.getQuorumVerifier().getVotingMembers().keySet().stream()
-                .map(Long::intValue)
-                .collect(Collectors.toUnmodifiableSet());
+        return peer.getQuorumVerifier().getVotingMembers().values().stream()
+                .collect(Collectors.toUnmodifiableMap(
+                        server -> (int) server.id,
+                        server -> server.addr.getAllHostStrings().get(0)));
     }
 
     Optional<DataAwarePeer.Abstention> abstention() {

@@ -6,13 +6,16 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
 import org.slf4j.Logger;
@@ -43,7 +46,7 @@ public final class EmbeddedServerSupervisor {
     private final QuorumFiles files;
     private final CountDownLatch closing = new CountDownLatch(1);
     private final Thread thread = new Thread(this::run, "zookeeper-peer-watch");
-    private EmbeddedPeer peer;
+    private volatile EmbeddedPeer peer;
     private Duration backoff = BACKOFF_MIN;
     private QuorumMembership.State membershipState = QuorumMembership.State.PENDING;
     private boolean lastStartFailed;
@@ -335,6 +338,30 @@ public final class EmbeddedServerSupervisor {
                 .filter(entry -> ServerStatus.of(entry.getValue().client(), tls, PROBE_TIMEOUT) == ServerStatus.SERVING)
                 .count();
         return serving > settings.servers().size() / 2;
+    }
+
+    public HostPort clientAddress() {
+        return settings.own().client();
+    }
+
+    /**
+     * Returns the client addresses of the voting servers, which may have changed since this agent read its configuration.
+     * The quorum does not store the client port if it uses TLS, so an added server is assumed to have the same as this one.
+     */
+    public List<HostPort> votingServers() {
+        Map<Integer, String> hosts =
+                Optional.ofNullable(peer).map(EmbeddedPeer::voterHosts).orElse(Map.of());
+        return hosts.isEmpty()
+                ? settings.clientHosts()
+                : new TreeMap<>(hosts)
+                        .entrySet().stream()
+                                .map(voter -> Optional.ofNullable(
+                                                settings.servers().get(voter.getKey()))
+                                        .map(EmbeddedSettings.Server::client)
+                                        .orElseGet(() -> new HostPort(
+                                                voter.getValue(),
+                                                clientAddress().port())))
+                                .toList();
     }
 
     public void close() {

@@ -73,10 +73,13 @@ final class ClusterChecks {
                     "Run 'regentctl explain -m MEMBER' to see why a member is not elected"));
         }
         absentMembers()
-                .forEach(name -> findings.add(warning(
-                        Check.ABSENT_MEMBER,
-                        name + " is absent: its machine or its agent is down, or it cannot reach the DCS",
-                        "Start its agent, and read its log")));
+                .forEach(
+                        name -> findings.add(
+                                warning(
+                                        Check.ABSENT_MEMBER,
+                                        name
+                                                + " is absent: its machine or its agent is down, or it cannot reach the DCS",
+                                        "Start its agent, and read its log. If you have removed it, this warning ends after member_slots_ttl")));
         cluster.members().forEach(member -> replication(member).ifPresent(findings::add));
         if (settings.sync().isOn()
                 && cluster.leader().isPresent()
