@@ -41,6 +41,15 @@ public final class Json {
         return text(MAPPER.writer(), value).getBytes(StandardCharsets.UTF_8);
     }
 
+    /** Returns a mutable object with these keys and values, which alternate, in the given order. */
+    public static Map<String, Object> ordered(Object... keysAndValues) {
+        Map<String, Object> map = new LinkedHashMap<>();
+        for (int i = 0; i < keysAndValues.length; i += 2) {
+            map.put((String) keysAndValues[i], keysAndValues[i + 1]);
+        }
+        return map;
+    }
+
     /** Writes JSON with a space after each colon and comma, the format used in REST responses and files. */
     public static String spaced(Object value) {
         return text(SPACED, value);

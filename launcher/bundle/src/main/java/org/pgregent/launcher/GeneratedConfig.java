@@ -1,5 +1,7 @@
 package org.pgregent.launcher;
 
+import static org.pgregent.core.cluster.Json.ordered;
+
 import java.net.ConnectException;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -183,13 +185,5 @@ final class GeneratedConfig {
                 ResultSet rows = query.executeQuery()) {
             return rows.next() ? Optional.ofNullable(rows.getString(1)).orElse("") : "";
         }
-    }
-
-    private static Map<String, Object> ordered(Object... keysAndValues) {
-        Map<String, Object> map = new LinkedHashMap<>();
-        for (int i = 0; i < keysAndValues.length; i += 2) {
-            map.put((String) keysAndValues[i], keysAndValues[i + 1]);
-        }
-        return map;
     }
 }

@@ -1,5 +1,7 @@
 package org.pgregent.launcher.demo;
 
+import static org.pgregent.core.cluster.Json.ordered;
+
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -88,13 +90,5 @@ final class LocalConfig {
     /** Forbids cleartext password authentication, because another program could listen on PostgreSQL's port. */
     private static Map<String, Object> credentials(String user, SharedSettings settings) {
         return ordered("username", user, "password", settings.password(), "require_auth", "!password");
-    }
-
-    private static Map<String, Object> ordered(Object... keysAndValues) {
-        Map<String, Object> map = new LinkedHashMap<>();
-        for (int i = 0; i < keysAndValues.length; i += 2) {
-            map.put((String) keysAndValues[i], keysAndValues[i + 1]);
-        }
-        return map;
     }
 }

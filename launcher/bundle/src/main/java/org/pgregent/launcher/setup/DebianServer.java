@@ -1,5 +1,7 @@
 package org.pgregent.launcher.setup;
 
+import static org.pgregent.core.cluster.Json.ordered;
+
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -125,10 +127,10 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                 NodeFiles.replicationRule(cluster)));
         hba.addAll((List<?>) existing.getOrDefault("pg_hba", List.of()));
         Map<String, Object> postgresql =
-                NodeFiles.ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);
+                ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);
         // The former postgresql.conf names directories of this machine, so a clone must not include it.
         postgresql.put("custom_conf", "/dev/null");
-        Map<String, Object> shared = NodeFiles.ordered("postgresql", postgresql);
+        Map<String, Object> shared = ordered("postgresql", postgresql);
         // The agent would drop the replication slots that it does not know.
         shared.put(
                 "ignore_slots",

@@ -141,7 +141,7 @@ final class Invitation implements AutoCloseable {
             System.out.println("On " + (count == 1 ? "the other machine" : "each of the other " + count + " machines")
                     + ", run:\n\n    sudo regent join " + token.text() + "\n\nThe token is valid until "
                     + token.expiry()
-                    + ". Whoever joins with it receives the cluster's secrets.\nOther users of a machine can see a"
+                    + ". Any machine that joins with it receives the cluster's secrets.\nOther users of a machine can see a"
                     + " command line; if it has any, run 'sudo regent join' and paste the token.");
         }
         while (guests.size() < count) {

@@ -1,6 +1,7 @@
 package org.pgregent.launcher.setup;
 
 import static java.util.Map.entry;
+import static org.pgregent.core.cluster.Json.ordered;
 
 import java.io.IOException;
 import java.nio.channels.Channels;
@@ -176,14 +177,6 @@ final class NodeFiles {
 
     private static String yaml(Map<String, Object> document) {
         return YamlText.of(document, path -> COMMENTS.getOrDefault(path, ""));
-    }
-
-    static Map<String, Object> ordered(Object... keysAndValues) {
-        Map<String, Object> map = new LinkedHashMap<>();
-        for (int i = 0; i < keysAndValues.length; i += 2) {
-            map.put((String) keysAndValues[i], keysAndValues[i + 1]);
-        }
-        return map;
     }
 
     /** Creates a file that at first only its owner can read. */

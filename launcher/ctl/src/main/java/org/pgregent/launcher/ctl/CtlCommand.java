@@ -69,14 +69,10 @@ abstract class CtlCommand implements Callable<Integer> {
         ClientConfig config = connector().config();
         boolean configured =
                 !overridesDcs() && group.isEmpty() && (cluster.isEmpty() || cluster.equals(config.scope()));
-        return connector()
-                .apiUrl()
-                .map(url -> url.replaceFirst("/(patroni/?)?$", ""))
-                .or(() -> config.text("restapi.connect_address")
-                        .or(() -> config.text("restapi.listen"))
-                        .filter(address -> configured)
-                        .map(address ->
-                                (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
+        return connector().apiUrl().or(() -> config.text("restapi.connect_address")
+                .or(() -> config.text("restapi.listen"))
+                .filter(address -> configured)
+                .map(address -> (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
     }
 
     Cluster cluster(Optional<String> name) throws CtlException {

@@ -24,7 +24,7 @@ final class ApiCluster implements Cluster {
 
     /** If the user gave a cluster name ({@code expectedScope}), a member of another cluster is rejected. */
     ApiCluster(String url, Optional<String> expectedScope, MemberApi api) {
-        this.url = url.replaceFirst("/(patroni/?)?$", "");
+        this.url = url;
         this.expectedScope = expectedScope;
         this.api = api;
     }

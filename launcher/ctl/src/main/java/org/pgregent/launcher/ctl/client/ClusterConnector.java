@@ -23,7 +23,7 @@ public final class ClusterConnector implements AutoCloseable {
     /** @param apiUrl the URL of any member's REST API; if present, it is used instead of the DCS */
     public ClusterConnector(ClientConfig config, Optional<String> apiUrl, MemberApi api, DcsOpener dcsOpener) {
         this.config = config;
-        this.apiUrl = apiUrl;
+        this.apiUrl = apiUrl.map(url -> url.replaceFirst("/(patroni/?)?$", ""));
         this.api = api;
         this.dcsOpener = dcsOpener;
     }
