@@ -124,7 +124,13 @@ class HealthIT {
 
         harness.killAgentAndPostgres(primary);
         assertThat(ctl(primary, 2, "health")).contains("CRITICAL: No agent reported on the cluster");
-        harness.start(primary);
+        try (ServerSocket occupied = new ServerSocket(primary.restPort(), 1, InetAddress.getLoopbackAddress())) {
+            int before = harness.logOf(primary).length();
+            harness.start(primary);
+            harness.await(
+                    "the agent to keep waiting without its REST port",
+                    () -> harness.logOf(primary).substring(before).split("waiting on zookeeper", -1).length > 2);
+        }
         awaitReport(primary, "is waiting for the DCS", "dcs_server");
         harness.start(standby);
         harness.start(other);

@@ -179,6 +179,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     public void close() {
         changes.shutdownNow();
         readers.shutdownNow();
+        health.shutdownNow();
         failsafe.shutdownNow();
     }
 

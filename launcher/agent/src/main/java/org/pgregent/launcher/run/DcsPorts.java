@@ -34,10 +34,17 @@ final class DcsPorts {
         }
     }
 
-    private static void requireFree(String section, HostPort address) throws ConfigException {
+    /** Binds the address and releases it again. */
+    static void tryBind(HostPort address) throws IOException {
         try (ServerSocket socket = new ServerSocket()) {
             socket.setReuseAddress(true);
             socket.bind(address.resolve());
+        }
+    }
+
+    private static void requireFree(String section, HostPort address) throws ConfigException {
+        try {
+            tryBind(address);
         } catch (IOException e) {
             throw new ConfigException(section + ": the embedded server's address '" + address + "' cannot be used ("
                     + e.getMessage() + "): free that port or choose another one");

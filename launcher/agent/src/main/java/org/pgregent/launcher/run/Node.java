@@ -181,7 +181,15 @@ public final class Node implements NodeLifecycle {
         @Override
         public void afterFailure() throws ConfigException, InterruptedException {
             injector.getInstance(UnmanagedServerCheck.class).stopIfUnguarded();
-            startRestEarly();
+            try {
+                if (rest.get() == null) {
+                    DcsPorts.tryBind(config.rest().listen());
+                    startRestEarly();
+                }
+            } catch (IOException e) {
+                // At boot, the address may appear only together with the network that leads to the DCS.
+                LOG.debug("The REST API cannot listen yet; still waiting for the DCS", e);
+            }
         }
 
         @Override
