@@ -104,7 +104,7 @@ class HealthIT {
                 primary,
                 0,
                 "If the primary fails now, n\\d or n\\d takes over after about \\d+ s and no commit is lost.\nNo problems were found.\n");
-        assertThat(ctl(primary, 0, "version", "demo"))
+        assertThat(ctl(primary, 0, "version", "demo", "--extended"))
                 .containsPattern("n1: Patroni 4.1.5 PostgreSQL \\S+ \\(pgregent ");
 
         harness.killAgentAndPostgres(other);

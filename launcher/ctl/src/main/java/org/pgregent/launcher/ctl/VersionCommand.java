@@ -11,6 +11,7 @@ import org.pgregent.launcher.ctl.client.FailureMessages;
 import org.pgregent.launcher.ctl.client.Member;
 import org.pgregent.launcher.ctl.client.MemberApi;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(
@@ -24,6 +25,12 @@ final class VersionCommand extends CtlCommand {
 
     @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "Query only these members.")
     private List<String> members = new ArrayList<>();
+
+    @Option(
+            names = {"-e", "--extended"},
+            description =
+                    "Also print each member's pgregent version. This is the default on a terminal; scripts get patronictl's lines.")
+    private boolean extended;
 
     @Override
     int run() throws CtlException {
@@ -49,7 +56,7 @@ final class VersionCommand extends CtlCommand {
                     + (status.get("server_version") instanceof Number number
                             ? " PostgreSQL " + postgres(number.longValue())
                             : "")
-                    + ownVersion(api);
+                    + (extended || terminal().isInteractive() ? ownVersion(api) : "");
         } catch (IOException e) {
             return "failed to get version: " + FailureMessages.of(e);
         }
