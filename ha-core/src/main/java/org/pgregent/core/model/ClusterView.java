@@ -1,5 +1,7 @@
 package org.pgregent.core.model;
 
+import java.util.Set;
+import java.util.TreeSet;
 import static java.util.Objects.requireNonNull;
 
 import java.util.ArrayList;
@@ -109,6 +111,14 @@ public record ClusterView(
     /** Whether the leader key names this node, on whichever lease. */
     public boolean isLeader(NodeName name) {
         return leader.filter(key -> key.name().equals(name)).isPresent();
+    }
+
+    /** A member key expires with its agent, so an absent member is known only by the name of the slot that is kept for it. */
+    public Set<String> absentMembers() {
+        Set<String> slots = new TreeSet<>();
+        status.ifPresent(key -> slots.addAll(key.value().retainSlots()));
+        members.forEach(member -> slots.remove(member.name().slotName()));
+        return slots;
     }
 
     public boolean isStandbyCluster() {

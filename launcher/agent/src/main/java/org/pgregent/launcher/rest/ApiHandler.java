@@ -120,6 +120,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         if (request.getMethod().equals("GET") && exchange.path().startsWith(Health.PATH)) {
             // The checks take seconds when a machine is lost, and an operator needs them most while the DCS is away.
             exchange.answerOn(health, () -> read(exchange));
+        } else if (request.getMethod().equals("GET") && StatusPage.contains(exchange.path())) {
+            exchange.answer(() -> read(exchange));
+        } else if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
+            exchange.answer(StatusPage::redirect);
         } else if (onlyFailsafe
                 && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
@@ -137,6 +141,11 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             exchange.answer(() -> read(exchange));
         }
         return true;
+    }
+
+    /** Browsers send this header when they open a page. Accept is no evidence: some health checks also ask for HTML. */
+    private static boolean isFromBrowser(Request request) {
+        return request.getHeaders().contains("Upgrade-Insecure-Requests");
     }
 
     private boolean isForEvents(Exchange exchange) {

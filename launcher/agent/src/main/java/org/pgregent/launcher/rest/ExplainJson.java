@@ -122,9 +122,7 @@ final class ExplainJson {
         json.put("to", change.to());
         json.put("at", StatusJson.time(change.began()));
         json.put("seconds", change.total().toMillis() / MILLIS);
-        Map<String, Object> phases = new LinkedHashMap<>();
-        change.phases().forEach((phase, time) -> phases.put(phase, time.toMillis() / MILLIS));
-        json.put("phases", phases);
+        json.put("phases", change.secondsByPhase());
         return json;
     }
 

@@ -1,5 +1,8 @@
 package org.pgregent.launcher.rest;
 
+import org.pgregent.launcher.rest.metrics.LeaderChangeTimings;
+import java.util.LinkedHashMap;
+import org.pgregent.core.model.NodeName;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -19,6 +22,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.LeaderChange;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -32,13 +36,16 @@ public final class LeaderChangeCauses {
     private static final int ENTRIES_MAX = 100;
 
     private final Path file;
+    private final LeaderChangeTimings timings;
     private final NavigableMap<Long, Object> byTimeline = new ConcurrentSkipListMap<>();
     private CompletableFuture<Void> saved = CompletableFuture.completedFuture(null);
     private Optional<MemberView> leader = Optional.empty();
     private Optional<Timeline> timeline = Optional.empty();
+    private Optional<Timeline> awaitingPhases = Optional.empty();
 
-    public LeaderChangeCauses(Path file) {
+    public LeaderChangeCauses(Path file, NodeName name) {
         this.file = file;
+        this.timings = new LeaderChangeTimings(name);
         try {
             Json.object(Files.readString(file))
                     .orElse(Map.of())
@@ -50,12 +57,30 @@ public final class LeaderChangeCauses {
         }
     }
 
-    /** Returns, for each timeline, the {@code cause} of its end and whether this node was the {@code leader}. */
+    /**
+     * Returns, for each timeline, the {@code cause} of its end, whether this node was the {@code leader}, and the seconds
+     * that the {@code phases} of the change took.
+     */
     public Map<Long, Object> byTimeline() {
         return new TreeMap<>(byTimeline);
     }
 
     public void onCycle(Cycle cycle) {
+        recordCause(cycle);
+        timings.onCycle(cycle).ifPresent(this::recordPhases);
+    }
+
+    private void recordPhases(LeaderChange change) {
+        if (awaitingPhases.map(ended -> byTimeline.get(ended.number())).orElse(null) instanceof Map<?, ?> recorded) {
+            Map<Object, Object> entry = new LinkedHashMap<>(recorded);
+            entry.put("phases", change.secondsByPhase());
+            byTimeline.put(awaitingPhases.get().number(), entry);
+            saveLater();
+        }
+        awaitingPhases = Optional.empty();
+    }
+
+    private void recordCause(Cycle cycle) {
         ClusterView cluster = cycle.cluster();
         if (!cluster.reachable()) {
             return;
@@ -104,6 +129,7 @@ public final class LeaderChangeCauses {
     private void record(String cause, boolean wasLeader) {
         byTimeline.put(timeline.orElseThrow().number(), Map.of("cause", cause, "leader", wasLeader));
         leader = Optional.empty();
+        awaitingPhases = timeline;
         if (byTimeline.size() > ENTRIES_MAX) {
             byTimeline.pollFirstEntry();
         }

@@ -96,9 +96,19 @@ final class RegentApi {
     Reply answer(String path, Caller caller, Supplier<NodeStatus> status) {
         Optional<Reply> refusal = refusal(caller);
         if (refusal.isPresent()) {
-            return refusal.get();
+            return path.equals(StatusPage.PATH) && refusal.get().status() == 403
+                    ? Reply.text(
+                            403,
+                            "Access is denied. To open the status page from another host, set restapi.authentication or add that"
+                                    + " host to restapi.allowlist. With restapi.verify_client, it also needs a client certificate.")
+                    : refusal.get();
+        }
+        Optional<Reply> file = StatusPage.file(path);
+        if (file.isPresent()) {
+            return file.get();
         }
         return switch (path) {
+            case "/regent" -> StatusPage.redirect();
             case "/regent/explain" ->
                 Reply.json(
                         200,

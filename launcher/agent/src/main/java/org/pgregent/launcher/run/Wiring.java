@@ -1,5 +1,6 @@
 package org.pgregent.launcher.run;
 
+import org.pgregent.launcher.rest.StatusPage;
 import com.google.inject.AbstractModule;
 import com.google.inject.Provides;
 import com.google.inject.Singleton;
@@ -288,7 +289,7 @@ final class Wiring extends AbstractModule {
                 local.name(), config.postgres().directories().dataDir(), server::localValues, diagnostics, dcs);
         Health health = new Health(local.name(), agent.statusBoard(), clock, checks, peers::get);
         LeaderChangeCauses causes =
-                new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"));
+                new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
         return new RestApi(
                 local,
@@ -300,6 +301,8 @@ final class Wiring extends AbstractModule {
                         health::ofCluster,
                         Health.NODE_PATH,
                         health::ofNode,
+                        StatusPage.CLUSTER_PATH,
+                        () -> StatusPage.cluster(local, agent.statusBoard(), causes),
                         "/regent/drain",
                         () -> DrainJson.of(clients, agent.statusBoard()),
                         "/regent/history",

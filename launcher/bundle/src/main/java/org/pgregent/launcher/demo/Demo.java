@@ -93,6 +93,7 @@ final class Demo {
         out.println("  Connect to the primary (" + node.name() + "):");
         out.println("    PGPASSFILE=" + cluster.pgpass() + " psql -h 127.0.0.1 -p " + node.postgresPort() + " -U "
                 + LocalConfig.SUPERUSER + " postgres");
+        out.println("  Status page:       " + node.url("/regent/"));
         out.println("  Query an agent:    curl -s " + node.url("/cluster") + "  or  " + node.url("/regent/explain"));
         out.println("  Logs:              " + cluster.directory() + "/n*/agent.log");
         out.println(

@@ -295,7 +295,7 @@ final class Invitation implements AutoCloseable {
                 %s
 
                   Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=require
-                  REST API:  %s/cluster
+                  Status:    %s/regent/
                   On a node: sudo -u postgres psql
                              sudo regentctl list
 

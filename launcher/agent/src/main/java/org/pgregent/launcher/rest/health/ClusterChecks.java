@@ -6,9 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.pgregent.core.agent.StatusBoard.Cycle;
@@ -72,7 +70,7 @@ final class ClusterChecks {
                     "The cluster has no leader",
                     "Run 'regentctl explain -m MEMBER' to see why a member is not elected"));
         }
-        absentMembers()
+        cluster.absentMembers()
                 .forEach(
                         name -> findings.add(
                                 warning(
@@ -134,14 +132,6 @@ final class ClusterChecks {
                         .filter(sync -> sync.isVoter(member.name()))
                         .isPresent())
                 .toList();
-    }
-
-    /** A member key expires with its agent, so a missing member is known only by the slot that the others keep for it. */
-    private Set<String> absentMembers() {
-        Set<String> slots = new TreeSet<>();
-        cluster.status().ifPresent(status -> slots.addAll(status.value().retainSlots()));
-        cluster.members().forEach(member -> slots.remove(member.name().slotName()));
-        return slots;
     }
 
     private Optional<Finding> replication(MemberView member) {

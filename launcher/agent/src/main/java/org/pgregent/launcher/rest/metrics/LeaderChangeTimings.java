@@ -39,6 +39,12 @@ public final class LeaderChangeTimings {
             phases = Collections.unmodifiableMap(new LinkedHashMap<>(phases));
         }
 
+        public Map<String, Double> secondsByPhase() {
+            Map<String, Double> seconds = new LinkedHashMap<>();
+            phases.forEach((phase, time) -> seconds.put(phase, time.toMillis() / 1000.0));
+            return seconds;
+        }
+
         public Duration total() {
             return phases.values().stream().reduce(Duration.ZERO, Duration::plus);
         }
@@ -81,16 +87,17 @@ public final class LeaderChangeTimings {
         return last;
     }
 
-    public void onCycle(Cycle cycle) {
+    /** Returns the leader change that this cycle has completed, if any. */
+    public Optional<LeaderChange> onCycle(Cycle cycle) {
         ClusterView cluster = cycle.cluster();
         if (!cluster.reachable()) {
-            return;
+            return Optional.empty();
         }
         Optional<String> now = cluster.leader().map(l -> l.name().value());
         Optional<HandoverMemory.Progress> handover =
                 cycle.decision().memory().handover().progress();
         if (now.isPresent() && now.equals(leader) && inProgress.isEmpty() && handover.isEmpty()) {
-            return;
+            return Optional.empty();
         }
         if (now.isPresent() && handover.isPresent() && now.get().equals(me.value())) {
             enter(handover.get().phase().name().toLowerCase(Locale.ROOT), cycle);
@@ -104,11 +111,12 @@ public final class LeaderChangeTimings {
             inProgress = Optional.empty();
         } else {
             enter("promote", cycle);
-            if (takesWrites(cycle, now.get())) {
-                finish(cycle, now.get());
-            }
             leader = now;
+            if (takesWrites(cycle, now.get())) {
+                return finish(cycle, now.get());
+            }
         }
+        return Optional.empty();
     }
 
     /** Starts timing the given phase of a leader change. The election of a cluster's first leader is not timed. */
@@ -138,14 +146,18 @@ public final class LeaderChangeTimings {
                         .orElse(false);
     }
 
-    private void finish(Cycle cycle, String to) {
-        inProgress.ifPresent(done -> {
+    private Optional<LeaderChange> finish(Cycle cycle, String to) {
+        Optional<LeaderChange> finished = inProgress.map(done -> {
             done.enter("", cycle);
+            return new LeaderChange(done.kind, done.from, to, done.began, done.phases);
+        });
+        finished.ifPresent(change -> {
             Map<Kind, LeaderChange> next = new EnumMap<>(Kind.class);
             next.putAll(last);
-            next.put(done.kind, new LeaderChange(done.kind, done.from, to, done.began, done.phases));
+            next.put(change.kind(), change);
             last = Collections.unmodifiableMap(next);
         });
         inProgress = Optional.empty();
+        return finished;
     }
 }
