@@ -1,6 +1,8 @@
 package org.pgregent.dcs.zookeeper;
 
+import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -16,6 +18,8 @@ final class OrderedHosts implements HostProvider {
 
     private static final Duration CONNECT_MIN = Duration.ofSeconds(2);
     private static final int ATTEMPTS_PER_TTL = 6;
+    private static final int FAST_ROUNDS = 3;
+    private static final int PROBE_MILLIS = 300;
 
     private final List<HostPort> hosts;
     private final Duration ttl;
@@ -23,6 +27,7 @@ final class OrderedHosts implements HostProvider {
     private final Map<HostPort, InetSocketAddress> lastAddresses = new ConcurrentHashMap<>();
     private int next;
     private int triedSinceConnected;
+    private int fastAttempts;
 
     /** {@code beforeConnect} runs before each connection attempt, on the ZooKeeper client's thread. */
     OrderedHosts(List<HostPort> hosts, Duration ttl, Consumer<HostPort> beforeConnect) {
@@ -43,31 +48,52 @@ final class OrderedHosts implements HostProvider {
     /**
      * Returns the next server, resolving its name each time because addresses can change. Whenever all servers have
      * been tried without success, it sleeps first, to avoid flooding an ensemble that is down.
+     *
+     * <p>Right after a connection is lost, the lease is running out. The first rounds therefore do not sleep, and skip
+     * servers that do not accept a connection at once, because an attempt on a lost machine would take seconds.
      */
     @Override
     public InetSocketAddress next(long spinDelayMs) {
-        HostPort host;
-        boolean allTried;
-        synchronized (this) {
-            host = hosts.get(next);
-            next = (next + 1) % hosts.size();
-            allTried = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
-            triedSinceConnected++;
-        }
-        if (allTried && spinDelayMs > 0) {
-            try {
-                TimeUnit.MILLISECONDS.sleep(spinDelayMs);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
+        while (true) {
+            HostPort host;
+            boolean allTried;
+            boolean fast;
+            synchronized (this) {
+                host = hosts.get(next);
+                next = (next + 1) % hosts.size();
+                allTried = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
+                triedSinceConnected++;
+                fast = triedSinceConnected <= fastAttempts;
+            }
+            if (allTried && !fast && spinDelayMs > 0) {
+                try {
+                    TimeUnit.MILLISECONDS.sleep(spinDelayMs);
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                }
+            }
+            InetSocketAddress address =
+                    lastAddresses.merge(host, host.resolve(), (last, now) -> now.isUnresolved() ? last : now);
+            if (!fast || acceptsAtOnce(address)) {
+                beforeConnect.accept(host);
+                return address;
             }
         }
-        beforeConnect.accept(host);
-        return lastAddresses.merge(host, host.resolve(), (last, now) -> now.isUnresolved() ? last : now);
+    }
+
+    private static boolean acceptsAtOnce(InetSocketAddress address) {
+        try (Socket socket = new Socket()) {
+            socket.connect(address, PROBE_MILLIS);
+            return true;
+        } catch (IOException notNow) {
+            return false;
+        }
     }
 
     @Override
     public synchronized void onConnected() {
         triedSinceConnected = 0;
+        fastAttempts = hosts.size() == 1 ? 0 : FAST_ROUNDS * hosts.size();
     }
 
     /** Ignores the update: the server list of a connection never changes. */

@@ -1,7 +1,10 @@
 package org.pgregent.dcs.zookeeper;
 
+import java.io.IOException;
+import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -26,6 +29,22 @@ class OrderedHostsTest {
         assertThat(attemptTimeout(3, Duration.ofSeconds(300))).isEqualTo(Duration.ofSeconds(50));
         assertThat(attemptTimeout(3, Duration.ofSeconds(8))).isEqualTo(Duration.ofSeconds(2));
         assertThat(attemptTimeout(5, Duration.ofSeconds(5))).isEqualTo(Duration.ofSeconds(1));
+    }
+
+    @Test
+    void serversThatAcceptNoConnectionAreSkippedOnlyRightAfterALostConnection() throws IOException {
+        int closed;
+        try (ServerSocket unused = new ServerSocket(0)) {
+            closed = unused.getLocalPort();
+        }
+        try (ServerSocket running = new ServerSocket(0)) {
+            int open = running.getLocalPort();
+            OrderedHosts hosts = new OrderedHosts(
+                    List.of(new HostPort("127.0.0.1", closed), new HostPort("127.0.0.1", open)), Duration.ofSeconds(30), server -> {});
+            assertThat(List.of(hosts.next(0).getPort(), hosts.next(0).getPort())).containsExactly(closed, open);
+            hosts.onConnected();
+            assertThat(IntStream.range(0, 4).map(attempt -> hosts.next(0).getPort())).containsExactly(open, open, open, closed);
+        }
     }
 
     @Test

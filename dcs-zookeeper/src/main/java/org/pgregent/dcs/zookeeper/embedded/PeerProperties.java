@@ -32,6 +32,8 @@ final class PeerProperties {
         if (settings.peerPassword().isPresent()) {
             // Disable FIPS mode, which forbids DIGEST-MD5. ZooKeeper, not the JDK, then verifies host names.
             properties.setProperty("fips-mode", "false");
+            // The secret identifies a connecting server. Its host name could only be verified by a reverse DNS lookup.
+            properties.setProperty("ssl.quorum.clientHostnameVerification", "false");
             properties.setProperty("quorum.auth.enableSasl", "true");
             properties.setProperty("quorum.auth.learnerRequireSasl", "true");
             properties.setProperty("quorum.auth.serverRequireSasl", "true");
@@ -45,6 +47,9 @@ final class PeerProperties {
     private static void encrypt(Properties properties, EmbeddedSettings settings, ZooKeeperTls tls) {
         properties.setProperty("sslQuorum", "true");
         properties.setProperty("sslQuorumReloadCertFiles", "true");
+        // Closing a TLS connection to a lost machine blocks for syncLimit, which would delay the election by as much.
+        properties.setProperty("learner.closeSocketAsync", "true");
+        properties.setProperty("leader.closeSocketAsync", "true");
         properties.setProperty("client.certReload", "true");
         properties.setProperty("serverCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory");
         HostPort client = settings.own().client();
