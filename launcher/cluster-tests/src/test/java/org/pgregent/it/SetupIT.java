@@ -219,6 +219,7 @@ class SetupIT {
                                 "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl AND sync_state = 'quorum'"))
                 .isEqualTo("2");
         assertThat(n1.sql("SHOW data_checksums")).isEqualTo("on");
+        assertThat(n2.sql("SHOW max_slot_wal_keep_size")).endsWith("B");
         assertThat(Files.getPosixFilePermissions(n2.etc.resolve("ca.key")))
                 .isEqualTo(PosixFilePermissions.fromString("rw-------"));
         assertThat(Files.getPosixFilePermissions(n2.etc.resolve("node.yml")))
@@ -237,6 +238,9 @@ class SetupIT {
         n3.kill();
         SetupProcess.await(
                 "n3's key to expire", () -> !n1.ctl("list").succeeds().contains("n3"));
+        n1.ctl("pause").succeeds();
+        assertThat(n1.ctl("remove-node", "n3", "--force").exitsWith(1)).contains("is paused");
+        n1.ctl("resume").succeeds();
         // n1's file does not list n4 yet.
         assertThat(n1.ctl("remove-node", "n3", "--force").succeeds()).contains("n1, n2, n4 remain");
         n2.regent("", "refresh").succeeds();
@@ -273,7 +277,17 @@ class SetupIT {
         n1.sql("CREATE TABLE kept AS SELECT 42 AS answer");
         n1.sql("SELECT pg_create_physical_replication_slot('backup')");
         assertThat(n1.regent("", "init", "--yes").exitsWith(1)).contains("contains data", "--adopt");
-        assertThat(n1.regent("", "init", "--adopt").exitsWith(1)).contains("RESTARTED", "not confirmed");
+        n1.sql("ALTER SYSTEM SET ssl_cert_file = 'own.crt'");
+        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains("ALTER SYSTEM RESET ssl_cert_file;");
+        n1.sql("ALTER SYSTEM RESET ssl_cert_file");
+        Path saved = Files.writeString(n1.base.resolve("main/patroni.dynamic.json"), "{}");
+        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains(saved.toString());
+        Files.delete(saved);
+        n1.sql("ALTER SYSTEM SET synchronous_standby_names = 'dr1'");
+        n1.sql("SELECT pg_reload_conf()");
+        assertThat(n1.regent("", "init", "--adopt").exitsWith(1)).contains("RESTARTED", "no longer wait for dr1", "not confirmed");
+        n1.sql("ALTER SYSTEM RESET synchronous_standby_names");
+        n1.sql("SELECT pg_reload_conf()");
 
         SetupProcess init = n1.regent("", "init", "--adopt", "--yes");
         SetupProcess standby = n2.join(init.token(), "--yes");
@@ -295,6 +309,14 @@ class SetupIT {
                 .contains("Successfully");
         SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication")
                 .equals("n1"));
+
+        // n1 cannot be promoted, so only the lost n2 could have the latest commits.
+        Files.writeString(n1.etc.resolve("tags.yml"), "tags: {nofailover: true}");
+        n1.ctl("reload", "main", "n1", "--force").succeeds();
+        SetupProcess.await("the tag", () -> n1.ctl("list").succeeds().contains("nofailover"));
+        n2.kill();
+        SetupProcess.await("n2's key to expire", () -> !n1.ctl("list").succeeds().contains("n2"));
+        assertThat(n1.ctl("remove-node", "n2", "--force").exitsWith(1)).contains("only copy");
     }
 
     @Test

@@ -91,7 +91,21 @@ class SetupInContainersIT {
                 + "?targetServerType=primary&sslmode=require&connectTimeout=2&socketTimeout=5&hostRecheckSeconds=0";
         CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> write(url, password));
         awaitMoreRows();
+
+        // The loss of the ZooKeeper leader delays the primary's lease renewal. Only the ZooKeeper leader listens on port 2888 (0B48).
+        String first = primaryStart(url, password);
+        String standby = on("n2", "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*") ? "n2" : "n3";
         longestWait.set(0);
+        docker("network", "disconnect", network, network + standby).succeeds();
+        SetupProcess.await(standby + " to be absent", () -> health("n1").contains(standby + " is absent"));
+        docker("network", "connect", "--alias", standby + ".example", network, network + standby).succeeds();
+        awaitTwoSynchronousStandbys("n1");
+        System.out.printf("MEASURED without commits after a standby's machine was lost: %.1f s%n", longestWait.get() / 1e9);
+        assertThat(primaryStart(url, password)).isEqualTo(first);
+
+        // A machine that loses power closes no connection.
+        longestWait.set(0);
+        docker("network", "disconnect", network, network + "n1").succeeds();
         docker("kill", network + "n1").succeeds();
         awaitMoreRows();
         System.out.printf(
@@ -99,8 +113,9 @@ class SetupInContainersIT {
 
         String primary = primaryStart(url, password);
         errors.set(0);
+        // n4 joins under a host name that no reverse lookup returns.
         SetupProcess invite = on("n2", "regent invite");
-        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes").succeeds())
+        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes --address n4.example").succeeds())
                 .contains("n1 DOWN", "n4 standby");
         invite.succeeds();
         on("n3", "regentctl remove-node n1 --force").succeeds();
@@ -114,12 +129,7 @@ class SetupInContainersIT {
         for (String name : List.of("n2", "n3", "n4")) {
             assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("systemctl restart pgregent");
             on(name, "systemctl restart pgregent").succeeds();
-            SetupProcess.await("two synchronous standbys", () -> {
-                SetupProcess health = on(name, "regentctl health");
-                health.process().waitFor();
-                return health.text().matches("(?s)If the primary fails now, n. or n. takes over .* no commit is lost.*")
-                        && !health.text().contains("DCS server");
-            });
+            awaitTwoSynchronousStandbys(name);
         }
         awaitMoreRows();
         System.out.println(
@@ -136,6 +146,20 @@ class SetupInContainersIT {
         assertThat(acknowledged).allMatch(stored::contains);
     }
 
+    private String health(String machine) throws Exception {
+        SetupProcess health = on(machine, "regentctl health");
+        health.process().waitFor();
+        return health.text();
+    }
+
+    private void awaitTwoSynchronousStandbys(String machine) throws Exception {
+        SetupProcess.await("two synchronous standbys", () -> {
+            String report = health(machine);
+            return report.matches("(?s)If the primary fails now, n. or n. takes over .* no commit is lost.*")
+                    && !report.contains("DCS server");
+        });
+    }
+
     private void boot(String name) throws Exception {
         Path deb;
         try (Stream<Path> built = Files.list(Path.of("../deb/target"))) {
@@ -144,7 +168,7 @@ class SetupInContainersIT {
                     .orElseThrow(() -> new IOException("the package is missing: run mvn -Pdeb package"));
         }
         // The label lets bin/dev/test-containers remove the containers of a killed test.
-        String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
+        String run = "run -dt --name %s --hostname %s --network %s --network-alias %2$s.example --label org.testcontainers=true --cap-add SYS_ADMIN"
                 + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
                 + " -e container=docker pgregent-test-systemd sh -c";
         docker(Stream.concat(

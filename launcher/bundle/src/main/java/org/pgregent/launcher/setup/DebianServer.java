@@ -1,5 +1,6 @@
 package org.pgregent.launcher.setup;
 
+import java.util.stream.Collectors;
 import static org.pgregent.core.cluster.Json.ordered;
 
 import java.io.IOException;
@@ -93,6 +94,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         if (!sql("SELECT pg_is_in_recovery()").equals("f")) {
             throw new SetupException("the PostgreSQL server " + this + " is a standby: adopt its primary instead");
         }
+        requireNoOverrides();
         // Without a host, the connection could go to a socket in /tmp, where any user can create one.
         String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
         AsUser.Result result = SetupCommand.postgres()
@@ -148,6 +150,36 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         }
         Optional.ofNullable(existing.get("config_dir")).ifPresent(directory -> local.put("config_dir", directory));
         return new Settings(local, shared);
+    }
+
+    /** Rejects files in the data directory that would take precedence over the generated settings. */
+    private void requireNoOverrides() throws IOException, InterruptedException {
+        String altered = sql("SELECT name FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'")
+                .lines()
+                .filter(LOCAL_PARAMETERS.asMatchPredicate())
+                .map(parameter -> "ALTER SYSTEM RESET " + parameter + ";")
+                .collect(Collectors.joining(" "));
+        if (!altered.isEmpty()) {
+            throw new SetupException("postgresql.auto.conf of " + this + " would override this node's own settings: run "
+                    + altered + " Do not reload, so that they stay in effect until the server is adopted");
+        }
+        Path saved = dataDir.resolve("patroni.dynamic.json");
+        if (Files.exists(saved)) {
+            throw new SetupException(saved + " would override the generated settings. If no agent manages this server any more,"
+                    + " move the file away");
+        }
+    }
+
+    /** Returns warnings for the operator, if the durability of commits will not be what the server's settings suggest. */
+    String durabilityWarnings() throws IOException, InterruptedException {
+        String standbys = sql("SHOW synchronous_standby_names");
+        String commit = sql("SHOW synchronous_commit");
+        return (standbys.isEmpty()
+                        ? ""
+                        : "\n  * synchronous_standby_names is REPLACED: commits no longer wait for " + standbys + ".")
+                + (List.of("off", "local").contains(commit)
+                        ? "\n  * synchronous_commit is '" + commit + "', so a failover can lose commits until you set it to 'on'."
+                        : "");
     }
 
     private static Map<String, Object> section(Document document, String... path) {

@@ -116,7 +116,7 @@ public final class InitCommand extends SetupCommand {
             shared = existing.shared();
             layout = new NodeFiles.Layout(
                     configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
-            machine.confirm(adoptionPlan(adopted.get(), settings));
+            machine.confirm(adoptionPlan(adopted.get(), settings) + adopted.get().durabilityWarnings());
         } else {
             machine.confirmDisablingDebianServer(
                     "to make it the first node, add --adopt; to leave it alone, use another --port");
@@ -132,7 +132,7 @@ public final class InitCommand extends SetupCommand {
                         machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
-                machine.install(Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared)));
+                machine.install(Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
                     adopted.get().createRoles(settings);
@@ -179,7 +179,8 @@ public final class InitCommand extends SetupCommand {
                   * The roles %s and %s are created. Other roles and their passwords stay.
                   * Its parameters and pg_hba.conf apply to all nodes, and are then changed with 'regentctl edit-config'.
                     Anyone who reaches the REST API can read them, so move passwords in them to files first.
-                  * It gets a TLS certificate from the cluster's new CA, and each commit waits for a standby.""".formatted(
+                  * It gets a TLS certificate from the cluster's new CA.
+                  * Once a new standby has caught up, each commit waits for one.""".formatted(
                         server,
                         server.dataDir(),
                         settings.superuser().name(),
@@ -222,7 +223,7 @@ public final class InitCommand extends SetupCommand {
             Map<String, String> files =
                     files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
             if (node.equals(nodes.get(0))) {
-                files.put(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, Map.of()));
+                files.put(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, Map.of(), Optional.empty()));
             }
             Path own = Files.createDirectory(draft.resolve(node.name()));
             own.toFile().deleteOnExit();
@@ -239,7 +240,10 @@ public final class InitCommand extends SetupCommand {
                 Copy each node's files to %s on its machine, and run there as root:
                   cd %4$s && chown root:postgres * && chmod 600 %s && chmod 640 *.yml *.crt node.key
                   systemctl disable --now postgresql     # if Debian's own server uses port %s
-                  systemctl enable --now pgregent""".formatted(
+                  systemctl enable --now pgregent
+
+                Deploy the files only once. To replace a machine later, use 'regent invite', because an outdated server list
+                can create a second cluster.""".formatted(
                         servers.names(), directory, servers.tolerance(), configDir, NodeFiles.CA_KEY, local.port));
     }
 }

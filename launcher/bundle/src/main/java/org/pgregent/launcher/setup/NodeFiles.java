@@ -1,5 +1,6 @@
 package org.pgregent.launcher.setup;
 
+import java.util.Optional;
 import static java.util.Map.entry;
 import static org.pgregent.core.cluster.Json.ordered;
 
@@ -54,6 +55,7 @@ final class NodeFiles {
             entry("regent.minimum_ttl", "allows a ttl below Patroni's minimum of 20 s"),
             entry("zookeeper.embedded.id", "this node's entry in " + ServerList.FILE),
             entry("zookeeper.embedded.secret", "the same on all nodes"),
+            entry("zookeeper.embedded.tick_time", "a lost server is noticed after six ticks; the same on all nodes"),
             entry("zookeeper.embedded.cert", "'regent renew' renews it without a restart"),
             entry("restapi.authentication.password", "for requests that change the cluster; the same on all nodes"),
             entry("postgresql.listen", "a comma-separated list of addresses, and the port"),
@@ -67,6 +69,7 @@ final class NodeFiles {
             entry(
                     "bootstrap.dcs.postgresql.custom_conf",
                     "the former postgresql.conf is not read; its settings are here"),
+            entry("bootstrap.dcs.postgresql.parameters.max_slot_wal_keep_size", "a broken standby cannot fill the disk"),
             entry("bootstrap.dcs.postgresql.pg_hba", "the whole of pg_hba.conf, on all nodes"));
 
     private NodeFiles() {}
@@ -109,6 +112,7 @@ final class NodeFiles {
         document.put("regent", node.witness() ? Map.of("witness", true) : Map.of("minimum_ttl", 5));
         Map<String, Object> embedded =
                 ordered("id", id, "data_dir", layout.quorum().toString(), "secret", settings.quorumSecret());
+        embedded.put("tick_time", 350);
         embedded.putAll(ordered("cacert", ca, "cert", certificate, "key", key));
         document.put("zookeeper", Map.of("embedded", embedded));
         if (node.witness()) {
@@ -147,14 +151,21 @@ final class NodeFiles {
      * of an adopted database.
      *
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
+     * @param volume a directory on the file system that will hold the data, if that is on this machine
      */
-    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted) {
+    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted, Optional<Path> volume) throws IOException {
         // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
-        Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 2, "retry_timeout", 3);
+        // With a shorter ttl or a longer loop_wait, the primary's lease would not outlast that election.
+        Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 1, "retry_timeout", 3);
         dcs.putAll(ordered("synchronous_mode", "quorum", "failsafe_mode", true));
         List<String> hba =
                 List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
-        dcs.put("postgresql", ordered("use_pg_rewind", true, "pg_hba", hba));
+        Map<String, Object> postgresql = ordered("use_pg_rewind", true, "pg_hba", hba);
+        if (adopted.isEmpty()) {
+            // An adopted server keeps its own setting, because a limit would also invalidate the slots of its consumers.
+            postgresql.put("parameters", Map.of("max_slot_wal_keep_size", slotLimit(volume)));
+        }
+        dcs.put("postgresql", postgresql);
         Map<String, Object> bootstrap =
                 ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
         if (adopted.isEmpty()) {
@@ -169,6 +180,18 @@ final class NodeFiles {
         }
         return "# These settings are used once, to create the cluster. Later changes need 'regentctl edit-config'.\n"
                 + yaml(Map.of("bootstrap", bootstrap));
+    }
+
+    /** Without a limit, the slot of a standby that cannot stream fills the disks of all other nodes. */
+    private static String slotLimit(Optional<Path> volume) throws IOException {
+        if (volume.isEmpty()) {
+            return "10GB";
+        }
+        Path existing = volume.get().toAbsolutePath();
+        while (!Files.exists(existing)) {
+            existing = existing.getParent();
+        }
+        return (Files.getFileStore(existing).getUsableSpace() / 4 >> 20) + "MB";
     }
 
     static String replicationRule(ClusterSettings settings) {
