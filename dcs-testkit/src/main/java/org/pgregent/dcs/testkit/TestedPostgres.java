@@ -12,7 +12,7 @@ import java.util.stream.Stream;
  */
 public final class TestedPostgres {
 
-    /** All major versions that the README lists as supported. */
+    /** All major versions that docs/agent.md lists as supported. */
     public static final List<Integer> VERSIONS = List.of(13, 14, 15, 16, 17, 18);
 
     private TestedPostgres() {}

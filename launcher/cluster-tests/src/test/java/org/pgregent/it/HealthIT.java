@@ -1,5 +1,6 @@
 package org.pgregent.it;
 
+import org.pgregent.dcs.testkit.TestedPostgres;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.zaxxer.hikari.HikariConfig;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.launcher.demo.DemoNode;
@@ -156,6 +158,37 @@ class HealthIT {
         Files.delete(full);
         harness.execute(standby, "SELECT pg_wal_replay_resume()");
         LogicalSlotsIT.patch(primary, "{\"slots\": null}");
+    }
+
+    @Test
+    void theCommandsOfTheRunbookWork(@TempDir Path directory) throws Exception {
+        DocPage page = new DocPage("runbook.md", harness, TestedPostgres.binDir(), directory)
+                .with("sudo -u postgres psql", "psql -h 127.0.0.1 -U postgres -p " + primary.postgresPort())
+                .with("sudo ", "")
+                .with(" main ", " demo ")
+                .with("\\bn2\\b", "STANDBY")
+                .with("\\bn3\\b", other.name())
+                .with("STANDBY", standby.name());
+        assertThat(page.run("health -f json")).contains("\"ok\"");
+        assertThat(page.run("explain -m")).contains("because");
+        assertThat(page.run("pg_stat_replication")).contains(standby.name());
+        page.run("pg_stat_archiver");
+        page.run("CHECKPOINT");
+
+        LogicalSlotsIT.patch(primary, "{\"synchronous_mode_strict\": true, \"slots\": {\"cdc\": {\"type\": \"physical\"}}}");
+        harness.await("the slot", () -> page.run("pg_replication_slots").contains("cdc"));
+        page.run("slots.cdc=null");
+        harness.await("the slot to be dropped", () -> !page.run("pg_replication_slots").contains("cdc"));
+        assertThat(page.run("synchronous_mode_strict")).contains("Configuration changed");
+
+        ctl(primary, 0, "pause", "--wait");
+        page.run("regentctl resume");
+        awaitHealth();
+        page.run("regentctl reinit", "y\ny\n");
+        awaitHealth();
+        page.run("--rolling", "y\n");
+        page.run("regentctl failover", "y\ny\n");
+        assertThat(harness.awaitLeaderOtherThan(primary)).isEqualTo(standby);
     }
 
     @Test

@@ -12,7 +12,7 @@ import org.junit.jupiter.params.provider.FieldSource;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Runs a cluster on every major version of PostgreSQL that the README lists. */
+/** Runs a cluster on every major version of PostgreSQL that docs/agent.md lists. */
 @Tag("long")
 @Timeout(900)
 class PostgresVersionsIT {

@@ -74,14 +74,14 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
             harness.start(standby);
             harness.awaitInLog(standby, "No progress for", "'pg_ctl promote'");
 
-            assertThat(CtlProgram.viaDcs(standby, "", "pause").exit()).isZero();
+            assertThat(CtlProgram.viaDcs(standby, "", "pause")).matches(result -> result.exit() == 0);
             harness.await("maintenance mode", () -> harness.getJson(standby, "/patroni")
                     .containsKey("pause"));
             // Do the equivalent of pg_ctl promote: create the promote file and send SIGUSR1 to the postmaster.
             Files.createFile(standby.dataDir().resolve("promote"));
             ClusterHarness.signal("USR1", harness.postmasterPid(standby).orElseThrow());
             assertThat(harness.leader()).isEqualTo(standby);
-            assertThat(CtlProgram.viaDcs(standby, "", "resume").exit()).isZero();
+            assertThat(CtlProgram.viaDcs(standby, "", "resume")).matches(result -> result.exit() == 0);
 
             harness.execute(standby, "INSERT INTO t VALUES (2)");
             assertThat(harness.awaitValue(standby, "SELECT sum(x) FROM t")).isEqualTo("42");

@@ -80,7 +80,7 @@ function leaderChange(change) {
   const total = phases.reduce((sum, [, seconds]) => sum + seconds, 0);
   return row("leader",
     `Timeline ${change.timeline + 1}`,
-    [change.leader && `${change.leader} was promoted`, change.at && new Date(change.at).toLocaleString()].filter(Boolean).join(", "),
+    [change.leader && `${change.leader} was promoted`, change.at && new Date(change.at).toLocaleString([], { dateStyle: "medium", timeStyle: "long" })].filter(Boolean).join(", "),
     change.cause ?? `${cluster.reported_by} did not see this change; 'regentctl history --causes' asks all members.`,
     phases.length > 0
       && `${total.toFixed(2)} s: ${phases.map(([name, seconds]) => `${PHASES[name] ?? name} ${seconds.toFixed(2)} s`).join(", ")}`);
@@ -105,7 +105,7 @@ function showCluster() {
 
 function showHealth(health) {
   document.getElementById("outlook").className = health.status;
-  show("outlook", `${health.if_primary_fails}.`);
+  show("outlook", `${health.if_primary_fails}.`.replace(/(\d) s\b/, "$1\u00a0s"));
   show("problems",
     ...health.problems.map(({ severity, problem, remedy }) =>
       row(severity, severity === "critical" ? "Critical" : "Warning", `${problem}.`, `${remedy}.`)),

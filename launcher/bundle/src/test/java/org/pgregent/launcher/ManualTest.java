@@ -1,0 +1,69 @@
+package org.pgregent.launcher;
+
+import java.util.ArrayList;
+import java.nio.file.Files;
+import org.pgregent.launcher.rest.health.Finding;
+import java.io.IOException;
+import java.util.List;
+import java.util.Locale;
+import java.util.regex.Matcher;
+import java.nio.file.Path;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** Checks that the manual is complete and that its links work. */
+class ManualTest {
+
+    private static final Path ROOT = Path.of("../..");
+    private static final Path DOCS = ROOT.resolve("docs");
+    private static final Pattern LINK = Pattern.compile("\\]\\((?!https?:)([^)#]*)(?:#([^)]+))?\\)");
+
+    private static List<Path> pages(Path directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory)) {
+            return files.filter(file -> file.toString().endsWith(".md")).toList();
+        }
+    }
+
+    private static List<String> anchors(Path page) throws IOException {
+        return Files.readAllLines(page).stream()
+                .filter(line -> line.matches("#+ .*"))
+                .map(line -> line.replaceFirst("#+ ", "").toLowerCase(Locale.ROOT).replaceAll("[^\\w -]", "").replace(' ', '-'))
+                .toList();
+    }
+
+    @Test
+    void theIndexListsEveryPage() throws IOException {
+        Path index = DOCS.resolve("README.md");
+        assertThat(index)
+                .content()
+                .contains(pages(DOCS).stream()
+                        .filter(page -> !page.equals(index))
+                        .map(page -> "(" + page.getFileName() + ")")
+                        .toList());
+    }
+
+    @Test
+    void theRunbookHasAnEntryForEveryCheck() throws IOException {
+        assertThat(anchors(DOCS.resolve("runbook.md")))
+                .containsAll(Stream.of(Finding.Check.values()).map(Finding.Check::label).toList());
+    }
+
+    @Test
+    void everyLinkHasATarget() throws IOException {
+        List<String> broken = new ArrayList<>();
+        for (Path directory : List.of(ROOT, DOCS, DOCS.resolve("adr"))) {
+            for (Path page : pages(directory)) {
+                Matcher link = LINK.matcher(Files.readString(page));
+                while (link.find()) {
+                    Path target = link.group(1).isEmpty() ? page : page.resolveSibling(link.group(1));
+                    if (!Files.exists(target) || link.group(2) != null && !anchors(target).contains(link.group(2))) {
+                        broken.add(page.getFileName() + ": " + link.group());
+                    }
+                }
+            }
+        }
+        assertThat(broken).isEmpty();
+    }
+}
