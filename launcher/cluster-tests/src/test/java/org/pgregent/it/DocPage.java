@@ -27,9 +27,13 @@ final class DocPage {
     private final Map<String, String> environment = new HashMap<>();
     private final Map<String, String> replacements = new LinkedHashMap<>();
 
-    DocPage(String name, ClusterHarness harness, Path postgresBinDir, Path directory) throws IOException {
+    DocPage(String name, Path directory) throws IOException {
         this.text = Files.readString(Path.of("../../docs", name));
         this.directory = directory;
+    }
+
+    DocPage(String name, ClusterHarness harness, Path postgresBinDir, Path directory) throws IOException {
+        this(name, directory);
         environment.put("PGPASSWORD", harness.cluster().password());
         environment.put(
                 "PATRONICTL_CONFIG_FILE", harness.nodes().get(0).configFile().toString());
@@ -93,7 +97,7 @@ final class DocPage {
         return directory.resolve(fragment.replaceAll("\\W", "_") + ".out");
     }
 
-    private String block(String fragment) {
+    String block(String fragment) {
         List<String> blocks = BLOCK.matcher(text)
                 .results()
                 .map(match -> match.group(1))

@@ -1,0 +1,10 @@
+# Cluster-wide settings for 'regentctl edit-config --apply'. See docs/backup.md.
+postgresql:
+  parameters:
+    archive_mode: 'on'
+    archive_command: pgbackrest --stanza=main archive-push %p
+    # Without this, commits on a quiet server reach the repository only when a WAL file is full.
+    archive_timeout: 60s
+  recovery_conf:
+    # Lets a standby fetch WAL that the primary no longer has.
+    restore_command: pgbackrest --stanza=main archive-get %f %p
