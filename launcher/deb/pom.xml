@@ -181,6 +181,17 @@
                   </mapper>
                 </data>
                 <data>
+                  <src>${root}/examples</src>
+                  <type>directory</type>
+                  <includes>haproxy/**,keepalived/**,monitoring/**,pgbouncer/**,pgpool/**</includes>
+                  <mapper>
+                    <type>perm</type>
+                    <prefix>/usr/share/doc/pgregent/examples</prefix>
+                    <filemode>644</filemode>
+                    <dirmode>755</dirmode>
+                  </mapper>
+                </data>
+                <data>
                   <src>${root}/LICENSE</src>
                   <type>file</type>
                   <dst>/usr/share/doc/pgregent/copyright</dst>

@@ -22,10 +22,13 @@ import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.dcs.spi.DcsException;
@@ -232,29 +235,34 @@ class RegentApiTest {
         }
     }
 
-    /** Every metric that the Grafana dashboard queries must be exported by {@code /metrics}. */
-    @Test
-    void theDashboardUsesOnlyExistingMetrics() throws Exception {
+    /** A query for a metric or a health check that does not exist returns nothing, so an alert on it would never fire. */
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "examples/monitoring/grafana-dashboard.json",
+                "examples/monitoring/pgregent-alerts.yml",
+                "docs/monitoring.md"
+            })
+    void monitoringUsesOnlyExportedMetrics(String file) throws Exception {
+        String metrics = get("/metrics");
         TreeSet<String> known = new TreeSet<>();
-        Matcher type = Pattern.compile("(?m)^# TYPE (\\w+) (\\w+)$").matcher(get("/metrics"));
+        Matcher type = Pattern.compile("(?m)^# TYPE (\\w+) (\\w+)$").matcher(metrics);
         while (type.find()) {
             boolean summary = type.group(2).equals("summary");
             known.addAll(summary ? List.of(type.group(1) + "_sum", type.group(1) + "_count") : List.of(type.group(1)));
         }
-        String dashboard = Files.readString(Path.of("../../docs/grafana-dashboard.json"));
-        assertThat(Json.object(dashboard)).isPresent();
-        TreeSet<String> queried = new TreeSet<>();
-        Matcher query = Pattern.compile("\"(?:expr|definition)\": \"((?:[^\"\\\\]|\\\\.)*)\"")
-                .matcher(dashboard);
-        while (query.find()) {
-            List<String> names = Pattern.compile("\\b(?:patroni|pgregent)_\\w+")
-                    .matcher(query.group(1))
-                    .results()
-                    .map(found -> found.group())
-                    .toList();
-            assertThat(names).as(query.group()).isNotEmpty();
-            queried.addAll(names);
-        }
-        assertThat(queried).hasSizeGreaterThan(15).isSubsetOf(known);
+        String text = Files.readString(Path.of("../..", file));
+        assertThat(matches("\\b((?:patroni|pgregent)_\\w+)", text)).isNotEmpty().isSubsetOf(known);
+        assertThat(matches("(?:check[=!~]+\"|runbook.md#)([\\w|]+)", text))
+                .isSubsetOf(matches("check=\"(\\w+)", metrics));
+    }
+
+    /** Returns the first group of each match, split into its alternatives. */
+    private static List<String> matches(String regex, String text) {
+        return Pattern.compile(regex)
+                .matcher(text)
+                .results()
+                .flatMap(found -> Stream.of(found.group(1).split("\\|")))
+                .toList();
     }
 }
