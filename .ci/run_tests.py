@@ -34,7 +34,7 @@ SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 
 # These classes build the whole project from scratch.
-BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "SpringBootExampleIT")
+BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "ReleaseInContainersIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0

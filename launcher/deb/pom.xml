@@ -196,6 +196,11 @@
                   <type>file</type>
                   <dst>/usr/share/doc/pgregent/copyright</dst>
                 </data>
+                <data>
+                  <src>${root}/launcher/bundle/THIRD-PARTY.txt</src>
+                  <type>file</type>
+                  <dst>/usr/share/doc/pgregent/THIRD-PARTY.txt</dst>
+                </data>
               </dataSet>
             </configuration>
           </execution>

@@ -188,6 +188,16 @@ class SetupInContainersIT {
         assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("regent init");
     }
 
+    /** Returns the arguments for docker that start a container with systemd. */
+    static String[] systemdContainer(String name, String hostname, String network) {
+        // The label lets bin/dev/test-containers remove the containers of a killed test.
+        String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
+                + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
+                + " -e container=docker pgregent-test-systemd sh -c";
+        return Stream.concat(Stream.of(run.formatted(name, hostname, network).split(" ")), Stream.of(BOOT))
+                .toArray(String[]::new);
+    }
+
     private void write(String url, String password) {
         long number = 0;
         long last = System.nanoTime();

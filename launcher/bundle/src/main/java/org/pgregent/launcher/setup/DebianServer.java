@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.YamlDocument;
 import org.pgregent.launcher.process.Jvm;
@@ -27,6 +28,11 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
     /** Returns the server that uses this port, or will use it after the next boot. */
     static Optional<DebianServer> onPort(int port) throws IOException, InterruptedException {
+        // Only Debian and its derivatives have this program.
+        if (Stream.of(System.getenv().getOrDefault("PATH", "/usr/bin").split(":"))
+                .noneMatch(directory -> Files.exists(Path.of(directory, "pg_lsclusters")))) {
+            return Optional.empty();
+        }
         List<DebianServer> found = new ArrayList<>();
         for (String line : SetupCommand.execute("pg_lsclusters", "--no-header").split("\n")) {
             String[] fields = line.split(" +");

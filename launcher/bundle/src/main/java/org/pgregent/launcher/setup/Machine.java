@@ -126,8 +126,8 @@ final class Machine {
         } catch (IOException noSystemd) {
             // The remedy is the same as for a missing unit.
         }
-        throw new SetupException("systemd is not running or has no unit pgregent.service: install the Debian package,"
-                + " or use 'regent init --out DIR' to generate the files only");
+        throw new SetupException("systemd is not running or has no unit pgregent.service: install the Debian package"
+                + " or the archive's unit (installing.md), or use 'regent init --out DIR' to generate the files only");
     }
 
     private void requireNoConfiguration() throws IOException, ConfigException {
