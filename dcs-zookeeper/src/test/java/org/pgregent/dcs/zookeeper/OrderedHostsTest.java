@@ -1,11 +1,11 @@
 package org.pgregent.dcs.zookeeper;
 
-import java.io.IOException;
-import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
 import java.net.ServerSocket;
 import java.time.Duration;
+import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.HostPort;
@@ -40,10 +40,14 @@ class OrderedHostsTest {
         try (ServerSocket running = new ServerSocket(0)) {
             int open = running.getLocalPort();
             OrderedHosts hosts = new OrderedHosts(
-                    List.of(new HostPort("127.0.0.1", closed), new HostPort("127.0.0.1", open)), Duration.ofSeconds(30), server -> {});
-            assertThat(List.of(hosts.next(0).getPort(), hosts.next(0).getPort())).containsExactly(closed, open);
+                    List.of(new HostPort("127.0.0.1", closed), new HostPort("127.0.0.1", open)),
+                    Duration.ofSeconds(30),
+                    server -> {});
+            assertThat(List.of(hosts.next(0).getPort(), hosts.next(0).getPort()))
+                    .containsExactly(closed, open);
             hosts.onConnected();
-            assertThat(IntStream.range(0, 4).map(attempt -> hosts.next(0).getPort())).containsExactly(open, open, open, closed);
+            assertThat(IntStream.range(0, 4).map(attempt -> hosts.next(0).getPort()))
+                    .containsExactly(open, open, open, closed);
         }
     }
 

@@ -1,13 +1,13 @@
 package org.pgregent.core.model;
 
-import java.util.Set;
-import java.util.TreeSet;
 import static java.util.Objects.requireNonNull;
 
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Stream;
 
 /**

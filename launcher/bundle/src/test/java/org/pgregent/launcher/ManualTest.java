@@ -1,17 +1,18 @@
 package org.pgregent.launcher;
 
-import java.util.ArrayList;
-import java.nio.file.Files;
-import org.pgregent.launcher.rest.health.Finding;
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.regex.Matcher;
-import java.nio.file.Path;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import static org.assertj.core.api.Assertions.assertThat;
+import org.pgregent.launcher.rest.health.Finding;
 
 /** Checks that the manual is complete and that its links work. */
 class ManualTest {
@@ -29,7 +30,10 @@ class ManualTest {
     private static List<String> anchors(Path page) throws IOException {
         return Files.readAllLines(page).stream()
                 .filter(line -> line.matches("#+ .*"))
-                .map(line -> line.replaceFirst("#+ ", "").toLowerCase(Locale.ROOT).replaceAll("[^\\w -]", "").replace(' ', '-'))
+                .map(line -> line.replaceFirst("#+ ", "")
+                        .toLowerCase(Locale.ROOT)
+                        .replaceAll("[^\\w -]", "")
+                        .replace(' ', '-'))
                 .toList();
     }
 
@@ -47,7 +51,9 @@ class ManualTest {
     @Test
     void theRunbookHasAnEntryForEveryCheck() throws IOException {
         assertThat(anchors(DOCS.resolve("runbook.md")))
-                .containsAll(Stream.of(Finding.Check.values()).map(Finding.Check::label).toList());
+                .containsAll(Stream.of(Finding.Check.values())
+                        .map(Finding.Check::label)
+                        .toList());
     }
 
     @Test
@@ -58,7 +64,8 @@ class ManualTest {
                 Matcher link = LINK.matcher(Files.readString(page));
                 while (link.find()) {
                     Path target = link.group(1).isEmpty() ? page : page.resolveSibling(link.group(1));
-                    if (!Files.exists(target) || link.group(2) != null && !anchors(target).contains(link.group(2))) {
+                    if (!Files.exists(target)
+                            || link.group(2) != null && !anchors(target).contains(link.group(2))) {
                         broken.add(page.getFileName() + ": " + link.group());
                     }
                 }

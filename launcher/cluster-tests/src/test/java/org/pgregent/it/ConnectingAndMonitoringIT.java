@@ -102,10 +102,10 @@ class ConnectingAndMonitoringIT {
                     "SELECT name FROM pg_settings WHERE pending_restart",
                     "listen_addresses");
         }
-        await(primary(), connecting("--rolling") + "echo exit code 0", "", "exit code 0");
+        primary().run(connecting("--rolling"));
         app.run(connecting("examples/haproxy")
                 + connecting("pgpool.conf")
-                + DocPage.printed("monitoring.md", "check config"));
+                + new DocPage("monitoring.md", root).block("check config"));
     }
 
     /** The timeouts are longer than those of {@code regent init}, because other tests load the machine. */
@@ -143,7 +143,8 @@ class ConnectingAndMonitoringIT {
     @Test
     @Order(1)
     void theAlertsPassTheirTestsAndAreSilentOnAHealthyCluster() throws Exception {
-        assertThat(app.run(DocPage.printed("monitoring.md", "test rules"))).contains("SUCCESS");
+        assertThat(app.run(new DocPage("monitoring.md", root).block("test rules")))
+                .contains("SUCCESS");
         awaitSeries("count(up{scope=\"main\"} == 1) == 3 and count(pgregent_health{check=\"dcs\"}) == 3");
         awaitSeries("absent(ALERTS)");
     }
@@ -157,7 +158,9 @@ class ConnectingAndMonitoringIT {
                 List.of(session(MULTI_HOST), session(HAPROXY), session(PGPOOL), session(VIRTUAL_IP));
 
         IsolatedMachine former = primary();
-        ctl(former, "switchover --force --candidate " + standbys().get(0).name, "Successfully|already the leader");
+        assertThat(former.run("sudo regentctl switchover --force --candidate "
+                        + standbys().get(0).name))
+                .contains("Successfully");
         await(app, connecting(HAPROXY), WRITE, WRITTEN);
         await(former, "sudo -u postgres psql", READ, "read-only on");
         assertNoStandbyOnThePrimaryPort();
@@ -175,7 +178,7 @@ class ConnectingAndMonitoringIT {
     @Order(3)
     void sessionsOutlastARestartOfTheAgentButNotALongAbsence() throws Exception {
         IsolatedMachine primary = primary();
-        ctl(primary, "pause --wait", "is paused|already paused");
+        primary.run("sudo regentctl pause --wait");
         SetupProcess session = session(HAPROXY);
         primary.run("systemctl stop pgregent");
         await(app, connecting(HAPROXY), WRITE, "psql: error");
@@ -198,7 +201,7 @@ class ConnectingAndMonitoringIT {
             stop(open);
         }
         app.run(connecting("examples/haproxy"));
-        ctl(primary, "resume --wait", "is resumed|not paused");
+        primary.run("sudo regentctl resume --wait");
     }
 
     @Test
@@ -286,11 +289,6 @@ class ConnectingAndMonitoringIT {
         System.out.println(LocalTime.now(ZoneOffset.UTC) + " a session is closed");
     }
 
-    /** Repeats the command until it has the result, because regentctl can time out on a loaded machine. */
-    private static void ctl(IsolatedMachine node, String arguments, String result) throws Exception {
-        await(node, "sudo regentctl " + arguments, "", result);
-    }
-
     private static void stop(SetupProcess session) {
         session.process().descendants().forEach(ProcessHandle::destroy);
     }
@@ -339,7 +337,7 @@ class ConnectingAndMonitoringIT {
         });
     }
 
-    private static String connecting(String fragment) throws IOException {
-        return DocPage.printed("connecting.md", fragment);
+    private String connecting(String fragment) throws IOException {
+        return new DocPage("connecting.md", root).block(fragment);
     }
 }

@@ -104,11 +104,7 @@ final class DocPage {
                 .filter(block -> block.contains(fragment))
                 .toList();
         assertThat(blocks).as("the code blocks that contain " + fragment).hasSize(1);
-        return blocks.get(0);
-    }
-
-    private String block(String fragment) {
-        String block = find(text, fragment);
+        String block = blocks.get(0);
         for (Map.Entry<String, String> replacement : replacements.entrySet()) {
             block = block.replaceAll(replacement.getKey(), replacement.getValue());
         }

@@ -1,6 +1,5 @@
 package org.pgregent.it;
 
-import org.pgregent.dcs.testkit.TestedPostgres;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.zaxxer.hikari.HikariConfig;
@@ -24,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.launcher.demo.DemoNode;
@@ -175,10 +175,12 @@ class HealthIT {
         page.run("pg_stat_archiver");
         page.run("CHECKPOINT");
 
-        LogicalSlotsIT.patch(primary, "{\"synchronous_mode_strict\": true, \"slots\": {\"cdc\": {\"type\": \"physical\"}}}");
+        LogicalSlotsIT.patch(
+                primary, "{\"synchronous_mode_strict\": true, \"slots\": {\"cdc\": {\"type\": \"physical\"}}}");
         harness.await("the slot", () -> page.run("pg_replication_slots").contains("cdc"));
         page.run("slots.cdc=null");
-        harness.await("the slot to be dropped", () -> !page.run("pg_replication_slots").contains("cdc"));
+        harness.await("the slot to be dropped", () -> !page.run("pg_replication_slots")
+                .contains("cdc"));
         assertThat(page.run("synchronous_mode_strict")).contains("Configuration changed");
 
         ctl(primary, 0, "pause", "--wait");

@@ -278,14 +278,16 @@ class SetupIT {
         n1.sql("SELECT pg_create_physical_replication_slot('backup')");
         assertThat(n1.regent("", "init", "--yes").exitsWith(1)).contains("contains data", "--adopt");
         n1.sql("ALTER SYSTEM SET ssl_cert_file = 'own.crt'");
-        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains("ALTER SYSTEM RESET ssl_cert_file;");
+        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1))
+                .contains("ALTER SYSTEM RESET ssl_cert_file;");
         n1.sql("ALTER SYSTEM RESET ssl_cert_file");
         Path saved = Files.writeString(n1.base.resolve("main/patroni.dynamic.json"), "{}");
         assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains(saved.toString());
         Files.delete(saved);
         n1.sql("ALTER SYSTEM SET synchronous_standby_names = 'dr1'");
         n1.sql("SELECT pg_reload_conf()");
-        assertThat(n1.regent("", "init", "--adopt").exitsWith(1)).contains("RESTARTED", "no longer wait for dr1", "not confirmed");
+        assertThat(n1.regent("", "init", "--adopt").exitsWith(1))
+                .contains("RESTARTED", "no longer wait for dr1", "not confirmed");
         n1.sql("ALTER SYSTEM RESET synchronous_standby_names");
         n1.sql("SELECT pg_reload_conf()");
 
@@ -315,7 +317,8 @@ class SetupIT {
         n1.ctl("reload", "main", "n1", "--force").succeeds();
         SetupProcess.await("the tag", () -> n1.ctl("list").succeeds().contains("nofailover"));
         n2.kill();
-        SetupProcess.await("n2's key to expire", () -> !n1.ctl("list").succeeds().contains("n2"));
+        SetupProcess.await(
+                "n2's key to expire", () -> !n1.ctl("list").succeeds().contains("n2"));
         assertThat(n1.ctl("remove-node", "n2", "--force").exitsWith(1)).contains("only copy");
     }
 

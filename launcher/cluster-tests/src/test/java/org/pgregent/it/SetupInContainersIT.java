@@ -92,15 +92,18 @@ class SetupInContainersIT {
         CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> write(url, password));
         awaitMoreRows();
 
-        // The loss of the ZooKeeper leader delays the primary's lease renewal. Only the ZooKeeper leader listens on port 2888 (0B48).
+        // The loss of the ZooKeeper leader delays the primary's lease renewal. Only the ZooKeeper leader listens on
+        // port 2888 (0B48).
         String first = primaryStart(url, password);
         String standby = on("n2", "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*") ? "n2" : "n3";
         longestWait.set(0);
         docker("network", "disconnect", network, network + standby).succeeds();
         SetupProcess.await(standby + " to be absent", () -> health("n1").contains(standby + " is absent"));
-        docker("network", "connect", "--alias", standby + ".example", network, network + standby).succeeds();
+        docker("network", "connect", "--alias", standby + ".example", network, network + standby)
+                .succeeds();
         awaitTwoSynchronousStandbys("n1");
-        System.out.printf("MEASURED without commits after a standby's machine was lost: %.1f s%n", longestWait.get() / 1e9);
+        System.out.printf(
+                "MEASURED without commits after a standby's machine was lost: %.1f s%n", longestWait.get() / 1e9);
         assertThat(primaryStart(url, password)).isEqualTo(first);
 
         // A machine that loses power closes no connection.
@@ -115,7 +118,8 @@ class SetupInContainersIT {
         errors.set(0);
         // n4 joins under a host name that no reverse lookup returns.
         SetupProcess invite = on("n2", "regent invite");
-        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes --address n4.example").succeeds())
+        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes --address n4.example")
+                        .succeeds())
                 .contains("n1 DOWN", "n4 standby");
         invite.succeeds();
         on("n3", "regentctl remove-node n1 --force").succeeds();
@@ -167,16 +171,7 @@ class SetupInContainersIT {
                     .findFirst()
                     .orElseThrow(() -> new IOException("the package is missing: run mvn -Pdeb package"));
         }
-        // The label lets bin/dev/test-containers remove the containers of a killed test.
-        String run = "run -dt --name %s --hostname %s --network %s --network-alias %2$s.example --label org.testcontainers=true --cap-add SYS_ADMIN"
-                + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
-                + " -e container=docker pgregent-test-systemd sh -c";
-        docker(Stream.concat(
-                                Stream.of(run.formatted(network + name, name, network)
-                                        .split(" ")),
-                                Stream.of(BOOT))
-                        .toArray(String[]::new))
-                .succeeds();
+        docker(systemdContainer(network + name, name, network)).succeeds();
         machines.add(name);
         docker("cp", deb.toString(), network + name + ":/pgregent.deb").succeeds();
         SetupProcess.await(
@@ -192,6 +187,7 @@ class SetupInContainersIT {
     static String[] systemdContainer(String name, String hostname, String network) {
         // The label lets bin/dev/test-containers remove the containers of a killed test.
         String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
+                + (network.equals("bridge") ? "" : " --network-alias %2$s.example")
                 + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
                 + " -e container=docker pgregent-test-systemd sh -c";
         return Stream.concat(Stream.of(run.formatted(name, hostname, network).split(" ")), Stream.of(BOOT))

@@ -1,20 +1,21 @@
 package org.pgregent.it;
 
-import java.util.concurrent.atomic.AtomicReference;
-import org.pgregent.launcher.demo.DemoNode;
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.nio.file.Path;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import static org.assertj.core.api.Assertions.assertThat;
-
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.launcher.demo.DemoNode;
+
 /** Watches the status page in Chromium through a failover and a DCS outage. The screenshots are in {@code target/status-page}. */
 @Tag("long")
 @Timeout(900)
@@ -47,7 +48,8 @@ class StatusPageIT {
             for (int width : List.of(360, 1000)) {
                 browser.emulate(width, scheme);
                 browser.saveScreenshot(screenshots.resolve("%s-%s-%d.png".formatted(name, scheme, width)));
-                assertThat(browser.evaluate("document.documentElement.scrollWidth")).isEqualTo("" + width);
+                assertThat(browser.evaluate("document.documentElement.scrollWidth"))
+                        .isEqualTo("" + width);
             }
             backgrounds.add(browser.evaluate("getComputedStyle(document.body).backgroundColor"));
         }
@@ -71,10 +73,16 @@ class StatusPageIT {
             awaitText("outlook", second.name() + " or " + watched.name() + " takes over", "no commit is lost");
             awaitText("history", "No leader change");
 
-            CtlProgram.Result switchover = CtlProgram.viaDcs(first, "", "switchover", "--force", "--candidate", second.name());
+            CtlProgram.Result switchover =
+                    CtlProgram.viaDcs(first, "", "switchover", "--force", "--candidate", second.name());
             assertThat(switchover.exit()).as(switchover.toString()).isZero();
             awaitText("history", second.name() + " was promoted", "switchover", "promote ");
-            awaitText("topology", second.name() + "primary", first.name() + "quorum standby", watched.name() + "quorum standby", "synchronous, lag ");
+            awaitText(
+                    "topology",
+                    second.name() + "primary",
+                    first.name() + "quorum standby",
+                    watched.name() + "quorum standby",
+                    "synchronous, lag ");
             awaitText("candidates", first.name() + "could,", watched.name() + "could,");
             awaitText("problems", "No problems");
             saveScreenshots("healthy");

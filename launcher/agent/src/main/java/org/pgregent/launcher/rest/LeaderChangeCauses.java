@@ -1,12 +1,10 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.launcher.rest.metrics.LeaderChangeTimings;
-import java.util.LinkedHashMap;
-import org.pgregent.core.model.NodeName;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
@@ -19,10 +17,12 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.launcher.rest.metrics.LeaderChangeTimings;
 import org.pgregent.launcher.rest.metrics.LeaderChangeTimings.LeaderChange;
+import org.pgregent.pg.process.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

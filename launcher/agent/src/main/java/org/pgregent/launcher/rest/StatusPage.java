@@ -1,23 +1,24 @@
 package org.pgregent.launcher.rest;
 
-import org.pgregent.core.model.ClusterView;
-import java.util.Comparator;
-import org.pgregent.core.model.HistoryEntry;
 import java.io.IOException;
-import java.util.LinkedHashMap;
-import java.util.List;
-import org.pgregent.core.agent.LocalNode;
-import java.util.Map;
-import org.pgregent.core.model.MemberView;
-import java.util.Optional;
-import java.nio.charset.StandardCharsets;
-import org.pgregent.core.agent.StatusBoard;
-import java.util.TreeMap;
-import org.pgregent.core.model.Versioned;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.agent.LocalNode;
+import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.HistoryEntry;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.launcher.rest.RestApi.Reply;
+
 /** The files of the status page, and the document in which the page reads the state of the cluster. */
 public final class StatusPage {
 
@@ -35,9 +36,12 @@ public final class StatusPage {
     private record File(String resource, String type) {}
 
     private static final Map<String, File> FILES = Map.of(
-            PATH, new File("index.html", "text/html"),
-            PATH + "page.css", new File("page.css", "text/css"),
-            PATH + "page.js", new File("page.js", "text/javascript"));
+            PATH,
+            new File("index.html", "text/html"),
+            PATH + "page.css",
+            new File("page.css", "text/css"),
+            PATH + "page.js",
+            new File("page.js", "text/javascript"));
 
     private StatusPage() {}
 
@@ -54,7 +58,10 @@ public final class StatusPage {
     static Optional<Reply> file(String path) {
         return Optional.ofNullable(FILES.get(path)).map(file -> {
             try (InputStream in = StatusPage.class.getResourceAsStream(file.resource())) {
-                return new Reply(200, file.type() + "; charset=utf-8", new String(in.readAllBytes(), StandardCharsets.UTF_8))
+                return new Reply(
+                                200,
+                                file.type() + "; charset=utf-8",
+                                new String(in.readAllBytes(), StandardCharsets.UTF_8))
                         .with(HEADERS);
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
@@ -71,7 +78,10 @@ public final class StatusPage {
         json.put("dcs_reachable", cycle.isPresent() && cluster.reachable());
         json.put("upstreams", upstreams(cluster));
         json.put("absent", List.copyOf(cluster.absentMembers()));
-        json.put("candidates", cycle.map(last -> CandidatesJson.of(last, last.node().postgres())).orElse(List.of()));
+        json.put(
+                "candidates",
+                cycle.map(last -> CandidatesJson.of(last, last.node().postgres()))
+                        .orElse(List.of()));
         json.put("leader_changes", leaderChanges(cluster, causes.byTimeline()));
         return json;
     }
@@ -84,7 +94,8 @@ public final class StatusPage {
                 cluster.cascadeAbove(member.name(), member.tags()).stream()
                         .findFirst()
                         .or(cluster::leaderMember)
-                        .ifPresent(upstream -> upstreams.put(member.name().value(), upstream.name().value()));
+                        .ifPresent(upstream -> upstreams.put(
+                                member.name().value(), upstream.name().value()));
             }
         }
         return upstreams;
@@ -92,7 +103,9 @@ public final class StatusPage {
 
     private static List<Map<Object, Object>> leaderChanges(ClusterView cluster, Map<Long, Object> records) {
         return cluster.history().map(Versioned::value).orElse(List.of()).stream()
-                .sorted(Comparator.comparing((HistoryEntry entry) -> entry.timeline().number()).reversed())
+                .sorted(Comparator.comparing(
+                                (HistoryEntry entry) -> entry.timeline().number())
+                        .reversed())
                 .limit(LEADER_CHANGES_MAX)
                 .map(entry -> {
                     Map<Object, Object> json = new LinkedHashMap<>();

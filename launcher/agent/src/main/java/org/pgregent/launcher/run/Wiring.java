@@ -1,6 +1,5 @@
 package org.pgregent.launcher.run;
 
-import org.pgregent.launcher.rest.StatusPage;
 import com.google.inject.AbstractModule;
 import com.google.inject.Provides;
 import com.google.inject.Singleton;
@@ -37,6 +36,7 @@ import org.pgregent.launcher.rest.HandoverApi;
 import org.pgregent.launcher.rest.LeaderChangeCauses;
 import org.pgregent.launcher.rest.OperationsApi;
 import org.pgregent.launcher.rest.RestApi;
+import org.pgregent.launcher.rest.StatusPage;
 import org.pgregent.launcher.rest.client.HttpFailsafe;
 import org.pgregent.launcher.rest.client.HttpPeers;
 import org.pgregent.launcher.rest.health.Health;

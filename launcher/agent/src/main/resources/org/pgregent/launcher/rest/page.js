@@ -80,7 +80,10 @@ function leaderChange(change) {
   const total = phases.reduce((sum, [, seconds]) => sum + seconds, 0);
   return row("leader",
     `Timeline ${change.timeline + 1}`,
-    [change.leader && `${change.leader} was promoted`, change.at && new Date(change.at).toLocaleString([], { dateStyle: "medium", timeStyle: "long" })].filter(Boolean).join(", "),
+    [
+      change.leader && `${change.leader} was promoted`,
+      change.at && new Date(change.at).toLocaleString([], { dateStyle: "medium", timeStyle: "long" }),
+    ].filter(Boolean).join(", "),
     change.cause ?? `${cluster.reported_by} did not see this change; 'regentctl history --causes' asks all members.`,
     phases.length > 0
       && `${total.toFixed(2)} s: ${phases.map(([name, seconds]) => `${PHASES[name] ?? name} ${seconds.toFixed(2)} s`).join(", ")}`);

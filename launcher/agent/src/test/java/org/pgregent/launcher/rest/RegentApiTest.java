@@ -105,7 +105,9 @@ class RegentApiTest {
     void onlyABrowserIsSentToTheStatusPage() throws Exception {
         HttpRequest.Builder root = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + server.port() + "/"))
                 .header("Accept", "text/html, image/gif, image/jpeg, */*; q=0.2");
-        HttpClient client = HttpClient.newBuilder().followRedirects(HttpClient.Redirect.NORMAL).build();
+        HttpClient client = HttpClient.newBuilder()
+                .followRedirects(HttpClient.Redirect.NORMAL)
+                .build();
 
         assertThat(client.send(root.build(), BodyHandlers.ofString()).body()).contains("\"role\"");
         var page = client.send(root.header("Upgrade-Insecure-Requests", "1").build(), BodyHandlers.ofString());
@@ -118,9 +120,12 @@ class RegentApiTest {
     void theStatusPageIsClosedToOtherHosts() throws Exception {
         Caller stranger = new Caller(InetAddress.getByName("192.0.2.1"), Optional.empty(), false);
         for (String path : List.of(StatusPage.PATH, StatusPage.PATH + "page.js", StatusPage.CLUSTER_PATH)) {
-            assertThat(api.answer("GET", path, Map.of(), stranger).status()).as(path).isEqualTo(403);
+            assertThat(api.answer("GET", path, Map.of(), stranger).status())
+                    .as(path)
+                    .isEqualTo(403);
         }
-        assertThat(api.answer("GET", StatusPage.PATH, Map.of(), stranger).body()).contains("restapi.authentication");
+        assertThat(api.answer("GET", StatusPage.PATH, Map.of(), stranger).body())
+                .contains("restapi.authentication");
     }
 
     private Socket listen() throws IOException {

@@ -1,6 +1,5 @@
 package org.pgregent.launcher.setup;
 
-import java.util.stream.Collectors;
 import static org.pgregent.core.cluster.Json.ordered;
 
 import java.io.IOException;
@@ -14,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.YamlDocument;
@@ -166,13 +166,15 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                 .map(parameter -> "ALTER SYSTEM RESET " + parameter + ";")
                 .collect(Collectors.joining(" "));
         if (!altered.isEmpty()) {
-            throw new SetupException("postgresql.auto.conf of " + this + " would override this node's own settings: run "
-                    + altered + " Do not reload, so that they stay in effect until the server is adopted");
+            throw new SetupException(
+                    "postgresql.auto.conf of " + this + " would override this node's own settings: run " + altered
+                            + " Do not reload, so that they stay in effect until the server is adopted");
         }
         Path saved = dataDir.resolve("patroni.dynamic.json");
         if (Files.exists(saved)) {
-            throw new SetupException(saved + " would override the generated settings. If no agent manages this server any more,"
-                    + " move the file away");
+            throw new SetupException(
+                    saved + " would override the generated settings. If no agent manages this server any more,"
+                            + " move the file away");
         }
     }
 
@@ -184,7 +186,8 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                         ? ""
                         : "\n  * synchronous_standby_names is REPLACED: commits no longer wait for " + standbys + ".")
                 + (List.of("off", "local").contains(commit)
-                        ? "\n  * synchronous_commit is '" + commit + "', so a failover can lose commits until you set it to 'on'."
+                        ? "\n  * synchronous_commit is '" + commit
+                                + "', so a failover can lose commits until you set it to 'on'."
                         : "");
     }
 

@@ -116,7 +116,8 @@ public final class InitCommand extends SetupCommand {
             shared = existing.shared();
             layout = new NodeFiles.Layout(
                     configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
-            machine.confirm(adoptionPlan(adopted.get(), settings) + adopted.get().durabilityWarnings());
+            machine.confirm(
+                    adoptionPlan(adopted.get(), settings) + adopted.get().durabilityWarnings());
         } else {
             machine.confirmDisablingDebianServer(
                     "to make it the first node, add --adopt; to leave it alone, use another --port");
@@ -132,7 +133,8 @@ public final class InitCommand extends SetupCommand {
                         machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
-                machine.install(Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
+                machine.install(
+                        Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
                     adopted.get().createRoles(settings);

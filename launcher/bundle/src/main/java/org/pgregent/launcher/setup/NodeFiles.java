@@ -1,6 +1,5 @@
 package org.pgregent.launcher.setup;
 
-import java.util.Optional;
 import static java.util.Map.entry;
 import static org.pgregent.core.cluster.Json.ordered;
 
@@ -18,6 +17,7 @@ import java.security.PublicKey;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.launcher.config.schema.Document;
@@ -69,7 +69,9 @@ final class NodeFiles {
             entry(
                     "bootstrap.dcs.postgresql.custom_conf",
                     "the former postgresql.conf is not read; its settings are here"),
-            entry("bootstrap.dcs.postgresql.parameters.max_slot_wal_keep_size", "a broken standby cannot fill the disk"),
+            entry(
+                    "bootstrap.dcs.postgresql.parameters.max_slot_wal_keep_size",
+                    "a broken standby cannot fill the disk"),
             entry("bootstrap.dcs.postgresql.pg_hba", "the whole of pg_hba.conf, on all nodes"));
 
     private NodeFiles() {}
@@ -153,7 +155,8 @@ final class NodeFiles {
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
      * @param volume a directory on the file system that will hold the data, if that is on this machine
      */
-    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted, Optional<Path> volume) throws IOException {
+    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted, Optional<Path> volume)
+            throws IOException {
         // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
         // With a shorter ttl or a longer loop_wait, the primary's lease would not outlast that election.
         Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 1, "retry_timeout", 3);
@@ -162,7 +165,8 @@ final class NodeFiles {
                 List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
         Map<String, Object> postgresql = ordered("use_pg_rewind", true, "pg_hba", hba);
         if (adopted.isEmpty()) {
-            // An adopted server keeps its own setting, because a limit would also invalidate the slots of its consumers.
+            // An adopted server keeps its own setting, because a limit would also invalidate the slots of its
+            // consumers.
             postgresql.put("parameters", Map.of("max_slot_wal_keep_size", slotLimit(volume)));
         }
         dcs.put("postgresql", postgresql);

@@ -45,12 +45,13 @@ final class RemoveNodeCommand extends CtlCommand {
         }
         ClusterState state = cluster(Optional.empty()).state();
         if (state.paused()) {
-            throw new CtlException("the cluster is paused, so PostgreSQL on " + name + " keeps running without its agent:"
-                    + " stop it there, then run 'regentctl resume'");
+            throw new CtlException("the cluster is paused, so PostgreSQL on " + name
+                    + " keeps running without its agent:" + " stop it there, then run 'regentctl resume'");
         }
         if (state.leader().isEmpty()) {
-            throw new CtlException("the cluster has no leader, so " + name + " may have the only copy of the latest commits:"
-                    + " start it, or accept their loss with 'regentctl failover'");
+            throw new CtlException(
+                    "the cluster has no leader, so " + name + " may have the only copy of the latest commits:"
+                            + " start it, or accept their loss with 'regentctl failover'");
         }
         Optional<Member> running = state.member(name);
         if (running.isPresent()) {
