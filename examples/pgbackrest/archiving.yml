@@ -7,4 +7,6 @@ postgresql:
     archive_timeout: 60s
   recovery_conf:
     # Lets a standby fetch WAL that the primary no longer has.
-    restore_command: pgbackrest --stanza=main archive-get %f %p
+    # A promotion waits for this command, so it must exit even if the repository hangs. PostgreSQL would treat the exit
+    # code of a killed command as fatal.
+    restore_command: timeout --foreground -s KILL 10 pgbackrest --stanza=main archive-get %f %p || exit 1

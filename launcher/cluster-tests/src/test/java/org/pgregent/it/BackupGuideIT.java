@@ -1,5 +1,6 @@
 package org.pgregent.it;
 
+import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Tag;
@@ -59,6 +60,7 @@ class BackupGuideIT {
         restore(page, n3);
         cluster.raiseServersVersion();
         long began = System.nanoTime();
+        assertThat(n1.run(page.block("tee /etc") + "test -d /var/lib/postgresql/15/ha")).contains("server is running");
         cluster.onAll(page.block("systemctl stop"), n1);
         cluster.onAll(page.block("tee /etc"));
         n3.run(page.block("cp -p"));
@@ -84,6 +86,13 @@ class BackupGuideIT {
             assertThat(machine.sql("SELECT sum(id), to_regclass('later') FROM orders"))
                     .isEqualTo("6|");
         }
+
+        // Opening a FIFO blocks, as every access does on an NFS mount whose server is down.
+        n3.run("cd /var/lib/pgbackrest/archive/main; mkfifo -m 666 fifo; mv fifo archive.info");
+        began = System.nanoTime();
+        cluster.node(2).run("kill -KILL $(cat /run/agent.pid); pkill -QUIT -u postgres -x postgres");
+        assertThat(cluster.primary(List.of(n1, n3)).sql("INSERT INTO orders VALUES (4) RETURNING id")).isEqualTo("4");
+        GuideCluster.printTime("a failover while the repository hangs", began);
     }
 
     private static void restore(DocPage page, Machine machine) throws Exception {

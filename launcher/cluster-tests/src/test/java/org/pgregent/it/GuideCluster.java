@@ -183,9 +183,15 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
 
     /** Waits for a primary with two synchronous standbys, and returns it. */
     Machine primary() throws Exception {
+        Machine primary = primary(machines);
+        primary.awaitStandbys();
+        return primary;
+    }
+
+    Machine primary(List<Machine> candidates) throws Exception {
         List<Machine> found = new ArrayList<>();
         SetupProcess.await("a primary", () -> {
-            for (Machine machine : machines) {
+            for (Machine machine : candidates) {
                 SetupProcess query = machine.start(psql("SELECT pg_is_in_recovery()"), "");
                 if (query.process().waitFor() == 0 && query.text().equals("f\n")) {
                     found.add(machine);
@@ -194,7 +200,6 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             return !found.isEmpty();
         });
         assertThat(found).hasSize(1);
-        found.get(0).awaitStandbys();
         return found.get(0);
     }
 

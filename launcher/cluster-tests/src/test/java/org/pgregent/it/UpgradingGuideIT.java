@@ -52,11 +52,12 @@ class UpgradingGuideIT {
         n2.sql("CREATE TABLE kept AS SELECT 15 AS version");
 
         long began = System.nanoTime();
-        n2.run(page.block("pause --wait"));
+        assertThat(n2.run(page.block("pause --wait"))).contains("Success");
+        n2.run(page.block("-t 3600"));
         for (Machine standby : cluster.except(n2)) {
             standby.run(page.block("-m fast"));
         }
-        cluster.onAll(page.block("servers_version"));
+        cluster.onAll(page.block("servers_version"), n2);
         long converting = System.nanoTime();
         n2.run(page.block("pg_upgrade --link"));
         GuideCluster.printTime("pg_upgrade", converting);
