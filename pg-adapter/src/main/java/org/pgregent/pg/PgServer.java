@@ -1,5 +1,6 @@
 package org.pgregent.pg;
 
+import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
@@ -272,8 +273,20 @@ final class PgServer {
         if (settings.isStrict() && files.isStandby()) {
             clientsHeld.set(true);
         }
+        StandbyNames names = settings.synchronous().orElseThrow().names();
+        if (!clientsHeld.isSet()) {
+            // Commits may be waiting, and each query needs a new connection. One query is nearly always enough.
+            gate.around(false, () -> signalReload(deadline));
+            if (StandbyNames.parse(changes.standbyNames(deadline.atMost(RELOAD))).equals(names)) {
+                return;
+            }
+        }
         reloadAndWait(clientsHeld.isSet(), deadline);
-        changes.requireStandbyNames(settings.synchronous().orElseThrow().names(), deadline);
+        String shown = changes.standbyNames(deadline);
+        if (!StandbyNames.parse(shown).equals(names)) {
+            throw new PostgresException("synchronous_standby_names is still '" + shown
+                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
+        }
     }
 
     void admitClients(Deadline deadline) throws PostgresException, InterruptedException {

@@ -1,5 +1,6 @@
 package org.pgregent.it;
 
+import org.pgregent.launcher.process.Jvm;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
@@ -91,6 +92,15 @@ class AllDcsClientsIT {
     void allDcsClientsWorkInOneProcess(Path javaHome) throws Exception {
         System.out.println("All DCS clients in one process on " + javaHome);
         useAll(javaHome);
+    }
+
+    /** The warm-up command runs an agent and every DCS client, so it provokes all of the JVM's warnings. */
+    @ParameterizedTest
+    @MethodSource("javaHomes")
+    void theJvmPrintsNoWarnings(Path javaHome) throws Exception {
+        List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
+        assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "").succeeds())
+                .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method");
     }
 
     private static Optional<Path> java25() throws IOException {

@@ -12,7 +12,7 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.security.AsUser;
 
 /** Runs Patroni as the agent of a node, with the same configuration file. */
-final class PatroniAgent implements AutoCloseable {
+public final class PatroniAgent implements AutoCloseable {
 
     private final DemoNode node;
     private final Process process;
@@ -20,7 +20,7 @@ final class PatroniAgent implements AutoCloseable {
     /**
      * Starts Patroni. Its output is appended to the node's agent log, so that one file shows the node's whole history.
      */
-    static PatroniAgent start(ClusterHarness harness, DemoNode node) throws IOException, InterruptedException {
+    public static PatroniAgent start(ClusterHarness harness, DemoNode node) throws IOException, InterruptedException {
         List<String> command =
                 List.of("/usr/bin/python3", "-m", "patroni", node.configFile().toString());
         ProcessBuilder builder = new ProcessBuilder(
@@ -65,7 +65,11 @@ final class PatroniAgent implements AutoCloseable {
                 .isTrue();
     }
 
-    void kill() throws InterruptedException {
+    public long pid() {
+        return process.pid();
+    }
+
+    public void kill() throws InterruptedException {
         process.destroyForcibly().waitFor();
     }
 

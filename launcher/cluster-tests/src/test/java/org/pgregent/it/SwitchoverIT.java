@@ -26,7 +26,7 @@ import org.pgregent.launcher.demo.DemoNode;
 /** Tests switchovers and failovers requested through the REST API, with real processes under write load. */
 @Tag("long")
 @Timeout(900)
-class SwitchoverIT {
+public class SwitchoverIT {
 
     private static final Pattern UNREACHABLE_MEMBER =
             Pattern.compile("no healthy members found.* not reachable|no member confirmed within \\d+ s");
@@ -36,7 +36,7 @@ class SwitchoverIT {
     /**
      * Sends a REST request and returns the status code and body. Retries while the agent reports that the DCS did not respond. Freezing an agent also freezes its embedded ZooKeeper server, and the quorum may need a moment to recover.
      */
-    static String request(DemoNode node, String method, String path, String body)
+    public static String request(DemoNode node, String method, String path, String body)
             throws IOException, InterruptedException {
         long end = System.nanoTime() + ClusterHarness.WAIT_TIMEOUT.toNanos();
         while (true) {

@@ -1,7 +1,7 @@
 package org.pgregent.pg.observe;
 
 import java.time.Duration;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
 import org.pgregent.core.model.SyncState;
 import org.slf4j.Logger;
@@ -23,7 +23,7 @@ public final class StallWatcher implements AutoCloseable {
     private final Thread thread = new Thread(this::run, "commit-watch");
     private final Supplier<SyncState> probe;
     private volatile Runnable hint = () -> {};
-    private final AtomicBoolean needed = new AtomicBoolean();
+    private final Semaphore needed = new Semaphore(0);
 
     public StallWatcher(Supplier<SyncState> probe) {
         this.probe = probe;
@@ -39,7 +39,7 @@ public final class StallWatcher implements AutoCloseable {
 
     /** Starts polling for stuck commits. It lasts while the server responds as a primary with sync standbys. */
     public void watch() {
-        needed.set(true);
+        needed.release();
     }
 
     @Override
@@ -52,9 +52,11 @@ public final class StallWatcher implements AutoCloseable {
         int stalledPolls = 0;
         try {
             while (true) {
+                needed.acquire();
                 boolean urgent = before.clientsWait() && stalledPolls < URGENT_POLLS;
                 Thread.sleep((urgent ? WHILE_COMMITS_WAIT : OTHERWISE).toMillis());
-                SyncState state = needed.getAndSet(false) ? probe.get() : SyncState.NONE;
+                needed.drainPermits();
+                SyncState state = probe.get();
                 if (!state.names().isEmpty()) {
                     watch();
                 }

@@ -3,12 +3,13 @@ package org.pgregent.pg.process;
 import java.io.UncheckedIOException;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects the exit of the postmaster by polling every 20 ms. {@code ProcessHandle.onExit} is too slow, because it polls
- * at growing intervals if the process is not a child of this JVM.
+ * Detects the exit of the postmaster. If this JVM has started it, the watcher sleeps until it exits. Otherwise it polls
+ * every 20 ms, because {@code ProcessHandle.onExit} would then poll at intervals of up to 5 s.
  */
 final class ExitWatcher implements AutoCloseable {
 
@@ -18,6 +19,7 @@ final class ExitWatcher implements AutoCloseable {
     private final ServerProcesses processes;
     private final Thread thread;
     private ProcFs.Stat watched;
+    private CompletableFuture<?> childExit = CompletableFuture.completedFuture(null);
     private Runnable hint = () -> {};
     private boolean closed;
 
@@ -32,11 +34,21 @@ final class ExitWatcher implements AutoCloseable {
         hint = newHint;
     }
 
+    @SuppressWarnings("FutureReturnValueIgnored") // wakeUp cannot fail.
     synchronized void watch(ProcFs.Stat postmaster) {
         if (watched == null || watched.pid() != postmaster.pid() || watched.startTicks() != postmaster.startTicks()) {
             watched = postmaster;
+            childExit = ProcessHandle.of(postmaster.pid())
+                    .filter(child -> postmaster.parent() == ProcessHandle.current().pid())
+                    .map(ProcessHandle::onExit)
+                    .orElse(CompletableFuture.completedFuture(null));
+            childExit.thenRun(this::wakeUp);
             notifyAll();
         }
+    }
+
+    private synchronized void wakeUp() {
+        notifyAll();
     }
 
     @Override
@@ -57,11 +69,11 @@ final class ExitWatcher implements AutoCloseable {
         }
     }
 
-    /** Sleeps for one polling interval, then blocks until there is a postmaster to return. Null after close(). */
+    /** Sleeps for one polling interval, then until there is a postmaster that may have exited. Null after close(). */
     @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {
         wait(PERIOD_MILLIS);
-        while (watched == null && !closed) {
+        while ((watched == null || !childExit.isDone()) && !closed) {
             wait();
         }
         return closed ? null : watched;

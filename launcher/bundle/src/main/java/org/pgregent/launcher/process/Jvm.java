@@ -25,11 +25,6 @@ public final class Jvm {
             "-XX:+ExitOnOutOfMemoryError",
             "-Dguice_custom_class_loading=CHILD");
 
-    /** The first Java version that warns about native calls unless they are enabled. sd_notify needs such calls. */
-    private static final int WARNS_OF_NATIVE_CODE = 24;
-
-    private static final String NATIVE_CODE = "--enable-native-access=ALL-UNNAMED";
-
     /**
      * Options for using a class data sharing (CDS) archive. They silence warnings about a mismatched archive, which the
      * JVM ignores, and disable archive relocation, which costs 0.2 s of CPU time per start on some JVMs.
@@ -52,8 +47,13 @@ public final class Jvm {
         List<String> command = new ArrayList<>();
         command.add(java().toString());
         command.addAll(FLAGS);
-        if (Runtime.version().feature() >= WARNS_OF_NATIVE_CODE) {
-            command.add(NATIVE_CODE);
+        // These flags silence the warnings about native calls and sun.misc.Unsafe. With --enable-native-access, Java 25
+        // prints errors about its own CDS archive, but later versions may reject the value "allow".
+        int version = Runtime.version().feature();
+        if (version > 25) {
+            command.add("--enable-native-access=ALL-UNNAMED");
+        } else if (version >= 24) {
+            command.addAll(List.of("--illegal-native-access=allow", "--sun-misc-unsafe-memory-access=allow"));
         }
         return command;
     }

@@ -11,7 +11,7 @@ import org.pgregent.it.SyncSteps;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
-/** Measures commit latency in each synchronous mode, for docs/benchmarks.md. Run by {@code bin/dev/measure-commits}. */
+/** Measures commit latency in each synchronous mode, for docs/benchmarks.md. Run by {@code bin/bench commits}. */
 final class CommitBenchmark {
 
     private static final int COMMITS = 3000;

@@ -13,7 +13,7 @@ import org.pgregent.it.kubernetes.Pods;
 import org.pgregent.it.kubernetes.RowWriter;
 import org.pgregent.it.kubernetes.RowWriter.Ack;
 
-/** Measures for how many seconds writes through the Service fail after a fault; see {@code bin/dev/measure-kubernetes}. */
+/** Measures for how many seconds writes through the Service fail after a fault; see {@code bin/bench kubernetes}. */
 public final class KubernetesBenchmark {
 
     private interface Fault {

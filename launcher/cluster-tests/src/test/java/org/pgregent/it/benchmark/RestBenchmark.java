@@ -14,70 +14,19 @@ import org.pgregent.it.ClusterHarness;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
-/** Measures health checks (with {@code wrk}) and an idle agent's use of CPU and memory. Run by {@code bin/dev/measure-rest}. */
+/** Measures health checks with {@code wrk}. Run by {@code bin/bench rest}. */
 final class RestBenchmark {
 
-    private static final Duration IDLE = Duration.ofSeconds(30);
-    private static final double TICKS_PER_SECOND = 100;
     private static final LocalCluster.Timers DEFAULT_TIMERS = new LocalCluster.Timers(30, 10, 10);
 
     private RestBenchmark() {}
 
     public static void main(String[] arguments) throws Exception {
-        System.out.println("| Timers (ttl, loop_wait, retry_timeout) | Node | Memory (RSS) | CPU while idle |");
-        System.out.println("| --- | --- | --- | --- |");
         try (ClusterHarness harness =
                 ClusterHarness.create("figures", 3, DEFAULT_TIMERS).started()) {
-            measureIdle(harness, "30, 10, 10");
             measureHealthChecks(harness.leader());
         }
-        try (ClusterHarness harness =
-                ClusterHarness.create("figures", 3, LocalCluster.Timers.SHORT).started()) {
-            measureIdle(harness, "5, 1, 1");
-        }
         System.exit(0);
-    }
-
-    private static void measureIdle(ClusterHarness harness, String timers) throws Exception {
-        // Let the startup activity subside before measuring.
-        Thread.sleep(IDLE.toMillis());
-        DemoNode leader = harness.leader();
-        List<DemoNode> nodes = List.of(leader, harness.nodesExcept(leader).get(0));
-        List<Long> before = new ArrayList<>();
-        for (DemoNode node : nodes) {
-            before.add(ticks(pid(harness, node)));
-        }
-        Thread.sleep(IDLE.toMillis());
-        for (int i = 0; i < nodes.size(); i++) {
-            long pid = pid(harness, nodes.get(i));
-            double share = (ticks(pid) - before.get(i)) / TICKS_PER_SECOND / IDLE.toSeconds() * 100;
-            System.out.printf(
-                    Locale.ROOT,
-                    "| %s | %s | %d MB | %.1f %% of a core |%n",
-                    timers,
-                    i == 0 ? "primary" : "replica",
-                    memory(pid) / 1024,
-                    share);
-        }
-    }
-
-    private static long pid(ClusterHarness harness, DemoNode node) {
-        return harness.cluster().agent(node).orElseThrow().pid();
-    }
-
-    /** Returns the process's user plus system CPU time, in clock ticks. */
-    private static long ticks(long pid) throws IOException {
-        String stat = Files.readString(Path.of("/proc/" + pid + "/stat"));
-        String[] fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ");
-        return Long.parseLong(fields[11]) + Long.parseLong(fields[12]);
-    }
-
-    private static long memory(long pid) throws IOException {
-        return Files.readAllLines(Path.of("/proc/" + pid + "/status")).stream()
-                .filter(line -> line.startsWith("VmRSS:"))
-                .map(line -> Long.parseLong(line.replaceAll("\\D", "")))
-                .findFirst()
-                .orElseThrow();
     }
 
     private static void measureHealthChecks(DemoNode leader) throws IOException, InterruptedException {

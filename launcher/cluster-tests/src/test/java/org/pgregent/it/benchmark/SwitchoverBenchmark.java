@@ -8,7 +8,7 @@ import org.pgregent.it.PoolerIT;
 import org.pgregent.it.SyncSteps;
 import org.pgregent.launcher.demo.LocalCluster;
 
-/** Measures what a client of PgBouncer notices of 20 switchovers. Run by {@code bin/dev/measure-switchovers}. */
+/** Measures what a client of PgBouncer notices of 20 switchovers. Run by {@code bin/bench pooler}. */
 final class SwitchoverBenchmark {
 
     private static final LocalCluster.Timers DEFAULT_TIMERS = new LocalCluster.Timers(30, 10, 10);
