@@ -1,6 +1,5 @@
 package org.pgregent.pg;
 
-import org.pgregent.core.model.StandbyNames;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
@@ -9,6 +8,7 @@ import java.util.SortedMap;
 import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ClientGate;
@@ -277,7 +277,8 @@ final class PgServer {
         if (!clientsHeld.isSet()) {
             // Commits may be waiting, and each query needs a new connection. One query is nearly always enough.
             gate.around(false, () -> signalReload(deadline));
-            if (StandbyNames.parse(changes.standbyNames(deadline.atMost(RELOAD))).equals(names)) {
+            if (StandbyNames.parse(changes.standbyNames(deadline.atMost(RELOAD)))
+                    .equals(names)) {
                 return;
             }
         }

@@ -1,6 +1,5 @@
 package org.pgregent.it;
 
-import org.pgregent.launcher.process.Jvm;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
@@ -24,6 +23,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.consul.ConsulServer;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.launcher.process.Jvm;
 
 /**
  * Runs all DCS clients, the ZooKeeper server and Jetty in one process from the packaged jar, both on the build's Java
@@ -99,7 +99,8 @@ class AllDcsClientsIT {
     @MethodSource("javaHomes")
     void theJvmPrintsNoWarnings(Path javaHome) throws Exception {
         List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
-        assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "").succeeds())
+        assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "")
+                        .succeeds())
                 .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method");
     }
 

@@ -1,8 +1,8 @@
 package org.pgregent.it;
 
-import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -60,7 +60,8 @@ class BackupGuideIT {
         restore(page, n3);
         cluster.raiseServersVersion();
         long began = System.nanoTime();
-        assertThat(n1.run(page.block("tee /etc") + "test -d /var/lib/postgresql/15/ha")).contains("server is running");
+        assertThat(n1.run(page.block("tee /etc") + "test -d /var/lib/postgresql/15/ha"))
+                .contains("server is running");
         cluster.onAll(page.block("systemctl stop"), n1);
         cluster.onAll(page.block("tee /etc"));
         n3.run(page.block("cp -p"));
@@ -91,7 +92,8 @@ class BackupGuideIT {
         n3.run("cd /var/lib/pgbackrest/archive/main; mkfifo -m 666 fifo; mv fifo archive.info");
         began = System.nanoTime();
         cluster.node(2).run("kill -KILL $(cat /run/agent.pid); pkill -QUIT -u postgres -x postgres");
-        assertThat(cluster.primary(List.of(n1, n3)).sql("INSERT INTO orders VALUES (4) RETURNING id")).isEqualTo("4");
+        assertThat(cluster.primary(List.of(n1, n3)).sql("INSERT INTO orders VALUES (4) RETURNING id"))
+                .isEqualTo("4");
         GuideCluster.printTime("a failover while the repository hangs", began);
     }
 

@@ -10,7 +10,6 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.model.PostgresView.PendingRestart;
-import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;

@@ -39,7 +39,8 @@ final class ExitWatcher implements AutoCloseable {
         if (watched == null || watched.pid() != postmaster.pid() || watched.startTicks() != postmaster.startTicks()) {
             watched = postmaster;
             childExit = ProcessHandle.of(postmaster.pid())
-                    .filter(child -> postmaster.parent() == ProcessHandle.current().pid())
+                    .filter(child ->
+                            postmaster.parent() == ProcessHandle.current().pid())
                     .map(ProcessHandle::onExit)
                     .orElse(CompletableFuture.completedFuture(null));
             childExit.thenRun(this::wakeUp);

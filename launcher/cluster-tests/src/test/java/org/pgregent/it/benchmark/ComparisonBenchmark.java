@@ -1,38 +1,38 @@
 package org.pgregent.it.benchmark;
 
-import java.util.ArrayList;
-import org.pgregent.it.ClusterHarness;
-import java.util.Collections;
-import org.pgregent.launcher.demo.DemoNode;
-import org.pgregent.it.DirectWriter;
-import java.time.Duration;
-import java.util.EnumSet;
-import org.pgregent.dcs.etcd.EtcdServer;
-import java.nio.file.Files;
-import java.util.HashMap;
-import java.io.IOException;
-import java.util.List;
-import org.pgregent.launcher.demo.LocalCluster;
-import org.pgregent.launcher.scratch.LocalProcesses;
-import java.util.Map;
-import java.util.Optional;
-import java.nio.file.Path;
-import org.pgregent.it.PatroniAgent;
-import java.util.Set;
-import java.nio.charset.StandardCharsets;
-import java.util.stream.Stream;
-import org.pgregent.it.SwitchoverIT;
-import org.pgregent.it.SyncSteps;
-import org.pgregent.dcs.testkit.TestedPostgres;
-import java.util.concurrent.TimeUnit;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.it.benchmark.Results.PATRONI;
 import static org.pgregent.it.benchmark.Results.PGREGENT;
 
+import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.it.ClusterHarness;
+import org.pgregent.it.DirectWriter;
+import org.pgregent.it.PatroniAgent;
+import org.pgregent.it.SwitchoverIT;
+import org.pgregent.it.SyncSteps;
+import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
+import org.pgregent.launcher.scratch.LocalProcesses;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -44,7 +44,14 @@ final class ComparisonBenchmark implements Callable<Integer> {
     private static final int SETTLE_SECONDS = 20;
     private static final int IDLE_SECONDS = 40;
 
-    private enum Part { idle, handovers, load, lost, embedded, members }
+    private enum Part {
+        idle,
+        handovers,
+        load,
+        lost,
+        embedded,
+        members
+    }
 
     @Option(names = "--only", split = ",")
     private Set<Part> parts = EnumSet.allOf(Part.class);
@@ -63,11 +70,15 @@ final class ComparisonBenchmark implements Callable<Integer> {
 
     @Override
     public Integer call() throws Exception {
-        results = new Results("%d cores, Java %s, %s.".formatted(
-                Runtime.getRuntime().availableProcessors(),
-                System.getProperty("java.version"),
-                new ProcessBuilder(TestedPostgres.binDir() + "/postgres", "--version")
-                        .start().inputReader().readLine().replaceFirst(".*\\((PostgreSQL)\\) (\\S+).*", "$1 $2")));
+        results = new Results("%d cores, Java %s, %s."
+                .formatted(
+                        Runtime.getRuntime().availableProcessors(),
+                        System.getProperty("java.version"),
+                        new ProcessBuilder(TestedPostgres.binDir() + "/postgres", "--version")
+                                .start()
+                                .inputReader()
+                                .readLine()
+                                .replaceFirst(".*\\((PostgreSQL)\\) (\\S+).*", "$1 $2")));
         try {
             List<String> agents = noPatroni ? List.of(PGREGENT) : List.of(PGREGENT, PATRONI);
             for (String agent : agents) {
@@ -119,11 +130,15 @@ final class ComparisonBenchmark implements Callable<Integer> {
                 run.measure("Machine lost, ttl 20", run::powerOff);
             }
             if (parts.contains(Part.load)) {
-                assertThat(run.pgbench("-i", "-q", "-s", "50").waitFor()).as("pgbench -i").isZero();
+                assertThat(run.pgbench("-i", "-q", "-s", "50").waitFor())
+                        .as("pgbench -i")
+                        .isZero();
                 run.measure("Switchover at 400 transactions a second, 750 MB", leader -> {
                     Process load = run.pgbench("-n", "-c", "8", "-R", "400", "-T", "600");
                     try {
-                        assertThat(load.waitFor(8, TimeUnit.SECONDS)).as("pgbench has exited").isFalse();
+                        assertThat(load.waitFor(8, TimeUnit.SECONDS))
+                                .as("pgbench has exited")
+                                .isFalse();
                         run.switchOver(leader);
                     } finally {
                         load.destroy();
@@ -237,10 +252,13 @@ final class ComparisonBenchmark implements Callable<Integer> {
         }
 
         Process pgbench(String... arguments) throws Exception {
-            List<String> command = new ArrayList<>(List.of(TestedPostgres.binDir() + "/pgbench", "-h", "127.0.0.1", "-U", "postgres"));
+            List<String> command =
+                    new ArrayList<>(List.of(TestedPostgres.binDir() + "/pgbench", "-h", "127.0.0.1", "-U", "postgres"));
             command.addAll(List.of("-p", "" + harness.leader().postgresPort()));
             command.addAll(List.of(arguments));
-            ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.DISCARD);
+            ProcessBuilder builder = new ProcessBuilder(command)
+                    .redirectErrorStream(true)
+                    .redirectOutput(ProcessBuilder.Redirect.DISCARD);
             builder.environment().put("PGPASSWORD", harness.cluster().password());
             return builder.start();
         }
@@ -250,18 +268,25 @@ final class ComparisonBenchmark implements Callable<Integer> {
             TimeUnit.SECONDS.sleep(SETTLE_SECONDS);
             Map<DemoNode, Duration> before = new HashMap<>();
             for (DemoNode node : harness.nodes()) {
- before.put(node, cpuTime(node));
-}
+                before.put(node, cpuTime(node));
+            }
             double requests = dcsRequests();
             TimeUnit.SECONDS.sleep(IDLE_SECONDS);
             if (etcd.isPresent()) {
-                results.add("DCS requests of all agents, " + setting + " (1/s)", agent, (dcsRequests() - requests) / IDLE_SECONDS);
+                results.add(
+                        "DCS requests of all agents, " + setting + " (1/s)",
+                        agent,
+                        (dcsRequests() - requests) / IDLE_SECONDS);
             }
             for (DemoNode node : harness.nodes()) {
                 double millis = (double) cpuTime(node).minus(before.get(node)).toMillis();
                 results.add("Idle CPU, " + setting + " (% of a core)", agent, millis / 10 / IDLE_SECONDS);
-                String status = Files.readString(Path.of("/proc/" + process(node).pid() + "/status"));
-                results.add("Resident memory, " + setting + " (MB)", agent, sum(status.replace(" kB", ""), "VmRSS:") / 1024);
+                String status =
+                        Files.readString(Path.of("/proc/" + process(node).pid() + "/status"));
+                results.add(
+                        "Resident memory, " + setting + " (MB)",
+                        agent,
+                        sum(status.replace(" kB", ""), "VmRSS:") / 1024);
             }
         }
 
@@ -272,7 +297,9 @@ final class ComparisonBenchmark implements Callable<Integer> {
         }
 
         private Duration cpuTime(DemoNode node) throws IOException {
-            return Stream.concat(Stream.of(process(node)), LocalProcesses.of(node.stateDir().resolve("guard")).stream())
+            return Stream.concat(
+                            Stream.of(process(node)),
+                            LocalProcesses.of(node.stateDir().resolve("guard")).stream())
                     .flatMap(process -> process.info().totalCpuDuration().stream())
                     .reduce(Duration.ZERO, Duration::plus);
         }
@@ -281,7 +308,9 @@ final class ComparisonBenchmark implements Callable<Integer> {
             if (etcd.isEmpty()) {
                 return 0;
             }
-            try (InputStream in = URI.create("http://" + etcd.get().hosts().get(0) + "/metrics").toURL().openStream()) {
+            try (InputStream in = URI.create("http://" + etcd.get().hosts().get(0) + "/metrics")
+                    .toURL()
+                    .openStream()) {
                 return sum(new String(in.readAllBytes(), StandardCharsets.UTF_8), "grpc_server_msg_received_total");
             }
         }

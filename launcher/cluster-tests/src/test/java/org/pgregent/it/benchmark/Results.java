@@ -1,16 +1,16 @@
 package org.pgregent.it.benchmark;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.nio.file.Files;
-import java.io.IOException;
-import org.pgregent.core.cluster.Json;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.nio.file.Path;
 import java.util.TreeMap;
+import org.pgregent.core.cluster.Json;
 
 /** The samples of {@link ComparisonBenchmark}, which it writes as JSON, as a Markdown table and as a plot. */
 final class Results {
@@ -48,12 +48,16 @@ final class Results {
     }
 
     String table() {
-        StringBuilder text = new StringBuilder(conditions + "\n\n| | pgregent | Patroni | Ratio |\n| --- | --- | --- | --- |\n");
-        figures.forEach((figure, samples) -> text.append("| %s | %s | %s | %s |\n".formatted(
-                figure,
-                cell(samples.get(PGREGENT)),
-                cell(samples.get(PATRONI)),
-                samples.size() < 2 ? "" : format(median(samples.get(PGREGENT)) / median(samples.get(PATRONI))))));
+        StringBuilder text =
+                new StringBuilder(conditions + "\n\n| | pgregent | Patroni | Ratio |\n| --- | --- | --- | --- |\n");
+        figures.forEach((figure, samples) -> text.append("| %s | %s | %s | %s |\n"
+                .formatted(
+                        figure,
+                        cell(samples.get(PGREGENT)),
+                        cell(samples.get(PATRONI)),
+                        samples.size() < 2
+                                ? ""
+                                : format(median(samples.get(PGREGENT)) / median(samples.get(PATRONI))))));
         return text.toString();
     }
 
@@ -61,7 +65,10 @@ final class Results {
         if (samples == null) {
             return "";
         }
-        return format(median(samples)) + (samples.size() == 1 ? "" : " (" + format(Collections.min(samples)) + "–" + format(Collections.max(samples)) + ")");
+        return format(median(samples))
+                + (samples.size() == 1
+                        ? ""
+                        : " (" + format(Collections.min(samples)) + "–" + format(Collections.max(samples)) + ")");
     }
 
     /** Each pair of bars has its own scale, because the units differ. */
@@ -72,7 +79,8 @@ final class Results {
             if (figure.getValue().size() == 2) {
                 double ours = median(figure.getValue().get(PGREGENT));
                 double theirs = median(figure.getValue().get(PATRONI));
-                rows.append("<text x='%d' y='%d' text-anchor='end'>%s</text>\n".formatted(BAR_START - 10, y + 17, figure.getKey()))
+                rows.append("<text x='%d' y='%d' text-anchor='end'>%s</text>\n"
+                                .formatted(BAR_START - 10, y + 17, figure.getKey()))
                         .append(bar(y, ours, Math.max(ours, theirs), "#1f6feb"))
                         .append(bar(y + 13, theirs, Math.max(ours, theirs), "#8c959f"));
                 y += ROW_HEIGHT;
