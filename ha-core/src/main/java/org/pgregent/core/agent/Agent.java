@@ -215,7 +215,10 @@ public final class Agent implements AutoCloseable {
         stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
                 .ifPresent(LOG::warn);
         memory = decision.memory();
-        ports.clients().apply(PoolerPlan.of(cluster, memory.drain().held()));
+        // An agent that exits could not end the pause, and the other agents may have finished this drain already.
+        if (!(decision.action() instanceof Action.Exit) || memory.drain().held().isEmpty()) {
+            ports.clients().apply(PoolerPlan.of(cluster, memory.drain().held()));
+        }
         boolean done =
                 executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
         boolean queriesPeers =

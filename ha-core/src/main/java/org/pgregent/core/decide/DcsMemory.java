@@ -3,11 +3,13 @@ package org.pgregent.core.decide;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SystemId;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 
 /**
@@ -19,6 +21,7 @@ import org.pgregent.core.model.Versioned;
  * @param initialize the version of the /initialize key; empty if it held no system identifier at the last read
  * @param ledWithoutStatus whether a node has become leader since the DCS lost the /status key; if so, all leases from before that data loss have expired
  * @param seenWithData another member that had data while the /initialize key was missing
+ * @param highestTimeline the highest timeline number that has been seen in use or reserved. The DCS forgets it if it loses its data while that timeline's node is down
  */
 public record DcsMemory(
         long seenNanos,
@@ -30,7 +33,8 @@ public record DcsMemory(
         Optional<NodeName> lastLeader,
         boolean ledWithoutStatus,
         Optional<IdleClaim> idleClaim,
-        Optional<NodeName> seenWithData)
+        Optional<NodeName> seenWithData,
+        long highestTimeline)
         implements Memory.Part {
 
     /** An empty /initialize key for which no member is bootstrapping, and when it was first seen in that state. */
@@ -47,7 +51,8 @@ public record DcsMemory(
                 Optional.empty(),
                 false,
                 Optional.empty(),
-                Optional.empty());
+                Optional.empty(),
+                1);
     }
 
     DcsMemory updated(Situation s) {
@@ -64,7 +69,8 @@ public record DcsMemory(
                     lastLeader,
                     ledWithoutStatus,
                     idleClaim,
-                    seenWithData);
+                    seenWithData,
+                    highestTimeline);
         }
         long now = s.now().monotonicNanos();
         Optional<String> registered = cluster.initialize()
@@ -86,7 +92,20 @@ public record DcsMemory(
                         && !cluster.isBlank()
                         && (ledWithoutStatus && !lostData || cluster.leader().isPresent()),
                 idleClaim(s),
-                seenWithData(s));
+                seenWithData(s),
+                highestTimeline(s));
+    }
+
+    private long highestTimeline(Situation s) {
+        boolean isAnotherCluster = s.cluster().systemId().isPresent()
+                && system.isPresent()
+                && !s.cluster().systemId().equals(system);
+        return Stream.concat(
+                        Stream.of(s.cluster().highestReservedTimeline()),
+                        s.cluster().members().stream().map(MemberView::timeline))
+                .flatMap(Optional::stream)
+                .mapToLong(Timeline::number)
+                .reduce(isAnotherCluster ? 1 : highestTimeline, Math::max);
     }
 
     /** Returns another member that had a database while /initialize was missing, even if its key has since expired. */
@@ -140,6 +159,7 @@ public record DcsMemory(
                 lastLeader,
                 ledWithoutStatus,
                 idleClaim,
-                seenWithData);
+                seenWithData,
+                highestTimeline);
     }
 }

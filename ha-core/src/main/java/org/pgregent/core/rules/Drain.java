@@ -42,9 +42,12 @@ final class Drain {
             Situation s, String operation, Memory next, Function<String, Optional<Decision>> onTimeout) {
         Duration timeout = s.node().clients().drainTimeout();
         Optional<Long> started = s.memory().drain().startedNanos();
-        boolean needed = started.isPresent()
-                || !undrainedPoolers(s, Optional.empty()).isEmpty()
+        boolean hasClients = !undrainedPoolers(s, Optional.empty()).isEmpty()
                 || s.node().clients().sessions().stream().anyMatch(Session::cooperates);
+        // If strict mode has refused all clients since the previous drain, another one would only extend their pause.
+        boolean stillDrained =
+                s.cluster().drain().isPresent() && s.postgres().sync().clientsHeld();
+        boolean needed = started.isPresent() || hasClients && !stillDrained;
         if (!s.iLead() || !s.postgres().runsAsPrimary() || timeout.isZero() || !needed) {
             return Optional.empty();
         }

@@ -3,12 +3,10 @@ package org.pgregent.core.rules;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
-import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
@@ -108,14 +106,9 @@ final class Promotion {
                 && s.memory().promotion().nextTimeline().equals(reserved)) {
             return Optional.empty();
         }
-        // If the DCS has lost its data, only the member keys show which timelines have been used.
-        long last = Stream.concat(
-                        Stream.of(s.postgres().wal().timeline(), s.cluster().highestReservedTimeline()),
-                        s.cluster().members().stream().map(MemberView::timeline))
-                .flatMap(Optional::stream)
-                .mapToLong(Timeline::number)
-                .max()
-                .orElse(1);
+        long last = Math.max(
+                s.memory().dcs().highestTimeline(),
+                s.postgres().wal().timeline().map(Timeline::number).orElse(1L));
         Timeline next = new Timeline(last + 1);
         return s.then(
                 new Action.RecordTimeline(next, Successor.statusVersion(s)),

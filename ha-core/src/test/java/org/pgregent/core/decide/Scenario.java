@@ -82,7 +82,7 @@ import org.pgregent.core.model.Versioned;
  *     slots                      one permanent physical slot, perm; slots=a:logical,b:standby defines others
  *     standby_cluster            the source is far:5432; with standby_cluster=archive there is only a restore_command
  * memory led leaderless=3s lastLeader=n2 verdict=n2/2/DIVERGED failed=CLONE asked=5s/n2 handover=STOP/80
- *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2
+ *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2 seenTimeline=2
  *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
  *     draining=1s drainSeen=1s   the time since this leader began a drain, and since it saw the key
  *     stopSeen                   this node has seen the leader that wrote the key stop PostgreSQL
@@ -674,7 +674,8 @@ final class Scenario {
                 memory.get("lastLeader").map(NodeName::new),
                 false,
                 ago("idleClaim").map(since -> new DcsMemory.IdleClaim("v-init", since)),
-                memory.get("withData").map(NodeName::new));
+                memory.get("withData").map(NodeName::new),
+                memory.get("seenTimeline").map(Long::parseLong).orElse(1L));
     }
 
     private LeaderMemory leaderMemory() {
