@@ -259,6 +259,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
             ProcessBuilder builder = new ProcessBuilder(command)
                     .redirectErrorStream(true)
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD);
+            builder.environment().put("PGDATABASE", "postgres");
             builder.environment().put("PGPASSWORD", harness.cluster().password());
             return builder.start();
         }
