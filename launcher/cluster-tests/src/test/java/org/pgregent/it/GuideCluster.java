@@ -52,13 +52,14 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
 
     private static final String SYSTEMCTL = """
             #!/bin/sh -e
+            [ "$3" = patroni ] && agent="patroni /etc/patroni/config.yml" || agent="regent /etc/pgregent"
             case $1 in
-            start)
+            start | enable)
                 cd /
                 HOME=/var/lib/postgresql setsid setpriv --reuid postgres --regid postgres --init-groups \\
-                    regent /etc/pgregent >>/run/agent.log 2>&1 </dev/null &
+                    $agent >>/run/agent.log 2>&1 </dev/null &
                 echo $! >/run/agent.pid ;;
-            stop)
+            stop | disable)
                 kill $(cat /run/agent.pid)
                 tail --pid $(cat /run/agent.pid) -s 0.1 -f /dev/null ;;
             restart) $0 stop; $0 start ;;
@@ -77,8 +78,18 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             """;
 
     private final List<Machine> machines = new ArrayList<>();
+    private final boolean initialized;
     private Namespaces network;
     private Path directory;
+
+    GuideCluster() {
+        this(true);
+    }
+
+    /** @param initialized false to leave the machines without a configuration */
+    GuideCluster(boolean initialized) {
+        this.initialized = initialized;
+    }
 
     final class Machine {
         final String name = "n" + (machines.size() + 1);
@@ -149,6 +160,9 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         network = new Namespaces(3);
         for (Host host : network.hosts()) {
             machines.add(new Machine(host));
+        }
+        if (!initialized) {
+            return;
         }
         node(1).run("regent init --out /mnt/shared/cluster --postgres-version 15"
                 + machines.stream()

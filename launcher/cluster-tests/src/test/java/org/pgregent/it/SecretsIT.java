@@ -45,7 +45,7 @@ class SecretsIT {
     /**
      * The configuration keys that the test sets to unique secret values, which must never appear in any output.
      * {@code replication.sslpassword} is deliberately omitted: it is part of primary_conninfo, which PostgreSQL logs
-     * when it changes (see docs/contract.md).
+     * when it changes (see docs/agent.md).
      */
     private static final List<String> SECRET_KEYS = List.of(
             "postgresql.authentication.superuser.sslpassword",
