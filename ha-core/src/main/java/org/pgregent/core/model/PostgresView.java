@@ -246,6 +246,10 @@ public record PostgresView(
             return physical() ? restartLsn : confirmedFlush;
         }
 
+        public Slot asLost() {
+            return new Slot(name, logical, active, restartLsn, hasXmin, true, temporary, confirmedFlush, catalogXmin);
+        }
+
         public boolean isSynced() {
             return logical.filter(Logical::synced).isPresent();
         }

@@ -46,7 +46,7 @@ class MigrationGuideIT {
     final GuideCluster cluster = new GuideCluster(false);
 
     @Test
-    void aSynchronousClusterWithALogicalSlotMovesWithoutARestart() throws Exception {
+    void aSynchronousClusterWithALogicalSlotMovesWithoutARestartOfThePrimary() throws Exception {
         DocPage page = cluster.page("coming-from-patroni.md");
         Machine n1 = cluster.node(1);
         String url = "http://" + n1.address + ":2379";
@@ -73,12 +73,15 @@ class MigrationGuideIT {
             machine.await("sudo regentctl list", "(?=.*Leader)(.*streaming){2}");
         }
         n1.run(page.block("resume --wait"));
-        n1.await("sudo regentctl health", "no commit is lost");
         GuideCluster.printTime("the migration", began);
-        for (Machine machine : cluster.nodes()) {
-            assertThat(machine.sql("SELECT pg_postmaster_start_time() < '" + before + "'"))
-                    .isEqualTo("t");
+        // The slot is older than the standbys, so Patroni's copies of it lack WAL, and are replaced.
+        for (Machine standby : cluster.except(n1)) {
+            standby.await("ls /var/lib/postgresql/15/main/pg_wal", "000000010000000000000001");
+            standby.awaitTrue("count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'cdc'");
         }
+        n1.await("sudo regentctl health", "no commit is lost");
+        assertThat(n1.sql("SELECT pg_postmaster_start_time() < '" + before + "'"))
+                .isEqualTo("t");
 
         n1.sql("INSERT INTO orders VALUES (2)");
         n1.run("sudo regentctl switchover --force");

@@ -53,6 +53,7 @@ public final class Observer {
     private final PgProbe probe;
     private final ReplayedTimeline replayedTimeline;
     private final ConfigChanges changes;
+    private final SlotWalCheck slotWal;
 
     public Observer(
             PgConfig config,
@@ -71,6 +72,7 @@ public final class Observer {
         this.probe = probe;
         this.replayedTimeline = replayedTimeline;
         this.changes = changes;
+        this.slotWal = new SlotWalCheck(config.dataDir(), controlData);
     }
 
     /** The configuration last written for PostgreSQL. {@code role} is empty if it suits primary and standby alike. */
@@ -139,7 +141,7 @@ public final class Observer {
                         ? row.flatMap(Observer::replicationState)
                         : row.flatMap(limited -> receiverByTitle(postmaster.orElseThrow())),
                 row.map(ProbeRow::replicas).orElse(List.of()),
-                row.map(ProbeRow::slots).orElse(List.of()),
+                row.map(seen -> slotWal.slotsOf(seen, deadline)).orElse(List.of()),
                 row.map(seen -> history(seen, position.wal())).orElse(List.of()),
                 row.map(seen -> pendingRestart(seen, applied.commandLine())).orElse(Map.of()),
                 applied.configurationOf(row),

@@ -174,7 +174,7 @@ public final class WalRecords {
         }
     }
 
-    private static String segmentName(Timeline timeline, Lsn position, long segmentSize) {
+    static String segmentName(Timeline timeline, Lsn position, long segmentSize) {
         return "%08X%08X%08X"
                 .formatted(timeline.number(), position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
     }
