@@ -8,7 +8,6 @@ import java.util.SortedMap;
 import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
-import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ClientGate;
@@ -273,21 +272,8 @@ final class PgServer {
         if (settings.isStrict() && files.isStandby()) {
             clientsHeld.set(true);
         }
-        StandbyNames names = settings.synchronous().orElseThrow().names();
-        if (!clientsHeld.isSet()) {
-            // Commits may be waiting, and each query needs a new connection. One query is nearly always enough.
-            gate.around(false, () -> signalReload(deadline));
-            if (StandbyNames.parse(changes.standbyNames(deadline.atMost(RELOAD)))
-                    .equals(names)) {
-                return;
-            }
-        }
         reloadAndWait(clientsHeld.isSet(), deadline);
-        String shown = changes.standbyNames(deadline);
-        if (!StandbyNames.parse(shown).equals(names)) {
-            throw new PostgresException("synchronous_standby_names is still '" + shown
-                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
-        }
+        changes.requireStandbyNames(settings.synchronous().orElseThrow().names(), deadline);
     }
 
     void admitClients(Deadline deadline) throws PostgresException, InterruptedException {

@@ -10,6 +10,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.model.PostgresView.PendingRestart;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
@@ -61,7 +62,7 @@ public final class ConfigChanges {
     /** Logs the parameters that a reload will change. {@code former} has the generated file's previous values. */
     public void logChanges(Map<String, String> former, Deadline deadline) throws InterruptedException {
         try {
-            List<Row> rows = sql.query(
+            List<Row> rows = sql.run(
                     "querying the parameters that a reload changes", deadline.atMost(QUERY_TIMEOUT), statement -> {
                         List<Row> found = new ArrayList<>();
                         try (ResultSet row = statement.executeQuery(SQL)) {
@@ -108,12 +109,16 @@ public final class ConfigChanges {
                 statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
     }
 
-    /** Returns the postmaster's value of synchronous_standby_names, as seen by a new session. */
-    public String standbyNames(Deadline deadline) throws PostgresException, InterruptedException {
-        return sql.run(
+    public void requireStandbyNames(StandbyNames names, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        String shown = sql.run(
                 "querying synchronous_standby_names",
                 deadline,
                 statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
+        if (!StandbyNames.parse(shown).equals(names)) {
+            throw new PostgresException("synchronous_standby_names is still '" + shown
+                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
+        }
     }
 
     /** Whether the server can parse pg_hba.conf. If it cannot, it keeps its current rules. */
