@@ -8,15 +8,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.sim.Branch.Point;
 
 /** Records acknowledged commits, applied DCS writes and promotions, and checks each of them against the invariants. */
 final class Ledger {
-
-    private static final Pattern RESERVED_TIMELINE = Pattern.compile("\"regent_timeline\":(\\d+)");
 
     /**
      * How long past node states are kept (5 s), to check that the best standby was promoted. An agent bases a promotion
@@ -41,10 +37,6 @@ final class Ledger {
     private final Set<Long> timelinesBegun = new HashSet<>();
     private final Set<String> promotingDuringDcsWipe = new HashSet<>();
     private long timelineRecorded;
-    private long timelineReserved;
-    /** The node that has reserved the latest timeline number and not yet begun that timeline. */
-    private Optional<String> reserving = Optional.empty();
-
     private long acknowledged;
     private int leaders;
     private long leaderKeyTaken;
@@ -211,6 +203,7 @@ final class Ledger {
      * @param next the number of the new timeline
      */
     void promotionRequested(SimNode node, long next) {
+        promotingDuringDcsWipe.remove(node.name());
         boolean hasPrePromote = cluster.setup().faults().contains(Fault.SCRIPTS);
         // Check that pre_promote allowed this promotion since the node last acquired the leader key. Skip that if an
         // operator recently deleted the key, because the node may have reacquired it after the script ran.
@@ -240,9 +233,8 @@ final class Ledger {
      * the same number.
      */
     void timelineBegins(SimNode node, long timeline) {
-        reserving = reserving.filter(name -> !name.equals(node.name()));
-        // Skip the check if the DCS lost its data after this number was reserved, because the other nodes then cannot
-        // know that it is taken.
+        // Skip the check if the DCS lost its data during this promotion, because the other nodes then cannot know that
+        // this timeline number is taken.
         if (!promotingDuringDcsWipe.remove(node.name()) && !timelinesBegun.add(timeline)) {
             cluster.violated(
                     Invariant.UNIQUE_TIMELINE,
@@ -256,9 +248,7 @@ final class Ledger {
      */
     void dcsWiped() {
         timelineRecorded = 0;
-        timelineReserved = 0;
         timelinesBegun.clear();
-        reserving.ifPresent(promotingDuringDcsWipe::add);
         cluster.nodes().stream()
                 .filter(node -> node.postgres().promoting)
                 .forEach(node -> promotingDuringDcsWipe.add(node.name()));
@@ -372,12 +362,6 @@ final class Ledger {
                     write.writer() + " wrote " + write.key() + "=" + write.value()
                             + " while the leader key was held by "
                             + write.holder().orElse("nobody"));
-        }
-        Matcher reserved = RESERVED_TIMELINE.matcher(write.value().orElse(""));
-        if (write.key().equals("status") && reserved.find() && Long.parseLong(reserved.group(1)) > timelineReserved) {
-            timelineReserved = Long.parseLong(reserved.group(1));
-            reserving = Optional.of(write.writer());
-            promotingDuringDcsWipe.remove(write.writer());
         }
         if (write.key().equals("history")) {
             String text = write.value().orElse("");
