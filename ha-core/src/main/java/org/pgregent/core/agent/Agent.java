@@ -18,7 +18,6 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
-import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
@@ -215,10 +214,7 @@ public final class Agent implements AutoCloseable {
         stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
                 .ifPresent(LOG::warn);
         memory = decision.memory();
-        // An agent that exits could not end the pause, and the other agents may have finished this drain already.
-        if (!(decision.action() instanceof Action.Exit) || memory.drain().held().isEmpty()) {
-            ports.clients().apply(PoolerPlan.of(cluster, memory.drain().held()));
-        }
+        decision.poolerPlan(cluster).ifPresent(ports.clients()::apply);
         boolean done =
                 executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
         boolean queriesPeers =

@@ -1,5 +1,7 @@
 package org.pgregent.core.decide;
 
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.PoolerPlan;
 import static java.util.Objects.requireNonNull;
 
 import java.time.Duration;
@@ -43,6 +45,15 @@ public record Decision(
 
     public Decision withWarning(String text) {
         return new Decision(action, because, memory, revisitIn, rule, remedy, Optional.of(text));
+    }
+
+    /**
+     * Returns the state that this node's poolers should have, or empty to leave them as they are. An agent that exits
+     * starts no pause: it could not end it, and the other agents may have finished this drain already.
+     */
+    public Optional<PoolerPlan> poolerPlan(ClusterView cluster) {
+        return Optional.of(PoolerPlan.of(cluster, memory.drain().held()))
+                .filter(plan -> !(action instanceof Action.Exit) || plan.drain().isEmpty());
     }
 
     Decision by(String ruleName) {
