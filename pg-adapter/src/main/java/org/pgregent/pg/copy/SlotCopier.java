@@ -1,5 +1,6 @@
 package org.pgregent.pg.copy;
 
+import org.pgregent.pg.observe.WalRecords;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -60,8 +61,6 @@ public final class SlotCopier {
     /** The offset of restart_lsn in the state file (ReplicationSlotOnDisk in slot.c), unchanged since PostgreSQL 9.4. */
     private static final int RESTART_LSN_OFFSET = 96;
 
-    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
-    private static final int TIMELINE_DIGITS = 8;
     private static final int CHUNK_BYTES = 1 << 20;
     private static final Duration CATCH_UP_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL = Duration.ofMillis(50);
@@ -222,13 +221,13 @@ public final class SlotCopier {
     private List<String> missingSegments(Statement primary, Lsn restart, Deadline deadline)
             throws SQLException, IOException, PostgresException, InterruptedException {
         long size = segmentSize(deadline);
-        String first = segmentNumber(restart, size);
-        String current = segmentNumber(Lsn.parse(local("SELECT pg_last_wal_replay_lsn()", deadline)), size);
+        String first = WalRecords.segmentNumber(restart, size);
+        String current = WalRecords.segmentNumber(Lsn.parse(local("SELECT pg_last_wal_replay_lsn()", deadline)), size);
         List<String> missing = new ArrayList<>();
         try (ResultSet rows = primary.executeQuery("SELECT pg_ls_dir('pg_wal', true, false)")) {
             while (rows.next()) {
                 String file = rows.getString(1);
-                String number = SEGMENT.matcher(file).matches() ? file.substring(TIMELINE_DIGITS) : "";
+                String number = WalRecords.segmentNumber(file).orElse("");
                 if (number.compareTo(first) >= 0
                         && number.compareTo(current) < 0
                         && Files.notExists(dataDir.resolve("pg_wal").resolve(file))) {
@@ -251,12 +250,11 @@ public final class SlotCopier {
     /** No slot retains the standby's own WAL until the restart, so {@link #install} checks that it is still there. */
     private void markOldestLocalSegment(Path staged, Lsn restart, Deadline deadline)
             throws IOException, PostgresException, InterruptedException {
-        String first = segmentNumber(restart, segmentSize(deadline));
+        String first = WalRecords.segmentNumber(restart, segmentSize(deadline));
         Optional<String> oldest = list(dataDir.resolve("pg_wal")).stream()
                 .map(file -> file.getFileName().toString())
-                .filter(file -> SEGMENT.matcher(file).matches()
-                        && file.substring(TIMELINE_DIGITS).compareTo(first) >= 0)
-                .min(Comparator.comparing(file -> file.substring(TIMELINE_DIGITS)));
+                .filter(file -> WalRecords.segmentNumber(file).orElse("").compareTo(first) >= 0)
+                .min(Comparator.comparing(file -> WalRecords.segmentNumber(file).orElseThrow()));
         if (oldest.isPresent()) {
             Files.writeString(staged.resolve(NEEDS), oldest.get());
         }
@@ -264,10 +262,6 @@ public final class SlotCopier {
 
     private long segmentSize(Deadline deadline) throws PostgresException, InterruptedException {
         return Long.parseLong(local("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'", deadline));
-    }
-
-    private static String segmentNumber(Lsn position, long size) {
-        return "%08X%08X".formatted(position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / size);
     }
 
     /** Copies a file of the primary in pieces, because the agent's heap is small. Returns false if it does not exist. */
@@ -368,7 +362,7 @@ public final class SlotCopier {
         Files.deleteIfExists(copy.resolve(NEEDS));
         for (Path file : list(copy)) {
             String name = file.getFileName().toString();
-            if (SEGMENT.matcher(name).matches()) {
+            if (WalRecords.segmentNumber(name).isPresent()) {
                 // The primary archives this segment, so a standby with archive_mode=always must not.
                 AtomicFiles.write(
                         dataDir.resolve("pg_wal/archive_status").resolve(name + ".done"),

@@ -26,7 +26,6 @@ import org.slf4j.LoggerFactory;
 final class SlotWalCheck {
 
     private static final Logger LOG = LoggerFactory.getLogger(SlotWalCheck.class);
-    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
 
     private final Path walDir;
     private final ControlData controlData;
@@ -52,12 +51,9 @@ final class SlotWalCheck {
         }
         try (Stream<Path> files = Files.list(walDir)) {
             long size = controlData.listing(deadline, Duration.ofDays(1)).number("Bytes per WAL segment");
-            String needed = WalRecords.segmentName(
-                            new Timeline(1), slot.restartLsn().get(), size)
-                    .substring(8);
-            if (files.map(file -> file.getFileName().toString())
-                    .noneMatch(name ->
-                            SEGMENT.matcher(name).matches() && name.substring(8).compareTo(needed) <= 0)) {
+            String needed = WalRecords.segmentNumber(slot.restartLsn().get(), size);
+            if (files.flatMap(file -> WalRecords.segmentNumber(file.getFileName().toString()).stream())
+                    .noneMatch(number -> number.compareTo(needed) <= 0)) {
                 return true;
             }
             complete.add(slot.name());

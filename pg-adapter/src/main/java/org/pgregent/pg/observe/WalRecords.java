@@ -1,5 +1,6 @@
 package org.pgregent.pg.observe;
 
+import java.util.Optional;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -27,6 +28,8 @@ import org.slf4j.LoggerFactory;
 
 /** Reads the WAL of the data directory, mostly with pg_waldump. No server is needed for that. */
 public final class WalRecords {
+
+    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
 
     private static final Logger LOG = LoggerFactory.getLogger(WalRecords.class);
 
@@ -175,8 +178,17 @@ public final class WalRecords {
     }
 
     static String segmentName(Timeline timeline, Lsn position, long segmentSize) {
-        return "%08X%08X%08X"
-                .formatted(timeline.number(), position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
+        return "%08X".formatted(timeline.number()) + segmentNumber(position, segmentSize);
+    }
+
+    /** Returns a segment's file name without the timeline. These numbers sort in WAL order. */
+    public static String segmentNumber(Lsn position, long segmentSize) {
+        return "%08X%08X".formatted(position.bytes() >>> 32, (position.bytes() & 0xFFFFFFFFL) / segmentSize);
+    }
+
+    /** Returns the segment number in a file name, or empty if the file is not a WAL segment. */
+    public static Optional<String> segmentNumber(String file) {
+        return Optional.of(file).filter(SEGMENT.asMatchPredicate()).map(name -> name.substring(8));
     }
 
     List<HistoryLine> history(Timeline timeline) {
