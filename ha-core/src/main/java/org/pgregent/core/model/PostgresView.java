@@ -316,6 +316,11 @@ public record PostgresView(
                 Optional.empty());
     }
 
+    /** Returns the position of the last WAL record after a primary's clean shutdown. */
+    public Optional<Lsn> shutdownCheckpoint() {
+        return control.filter(c -> c.state().equals("shut down")).map(Control::checkpoint);
+    }
+
     public boolean isStopped() {
         return process == Process.STOPPED;
     }

@@ -83,7 +83,10 @@ public final class Eligibility {
 
     /** Refuses a node outside the /sync key that exceeds maximum_lag_on_failover. A manual failover skips this. */
     public static Optional<Objection> checkLag(Candidate candidate, ClusterView cluster, Settings settings) {
-        long lag = lag(candidate, cluster);
+        return checkLag(candidate, lag(candidate, cluster), cluster, settings);
+    }
+
+    static Optional<Objection> checkLag(Candidate candidate, long lag, ClusterView cluster, Settings settings) {
         long maxLag = settings.maximumLagOnFailover();
         return lag <= maxLag || isSynchronous(candidate, cluster, settings)
                 ? Optional.empty()

@@ -104,10 +104,24 @@ public final class Race {
                         .filter(answer -> others(s).contains(answer.name()) && !answer.writable())
                         .filter(answer -> Eligibility.objection(Candidate.of(answer), s.cluster(), s.settings())
                                 .isEmpty())
+                        .filter(answer -> !lagsAfterRelease(s, Candidate.of(answer)))
                         .filter(answer -> Votes.wouldElect(s, answer, mayVote))
                         .findFirst()
                         .map(answer -> answer.name() + " can become the leader")),
                 () -> requireResponses(s, since, Duration.ofMillis(200)));
+    }
+
+    /**
+     * A leader publishes its shutdown checkpoint when it releases the key. After a DCS outage, that position may be far
+     * beyond the one in the DCS. The members of a standby cluster then catch up from the source.
+     */
+    private static boolean lagsAfterRelease(Situation s, Candidate candidate) {
+        return !s.inStandbyCluster()
+                && s.postgres()
+                        .shutdownCheckpoint()
+                        .flatMap(end -> candidate.position().map(own -> own.behind(end)))
+                        .flatMap(lag -> Eligibility.checkLag(candidate, lag, s.cluster(), s.settings()))
+                        .isPresent();
     }
 
     /** Returns whether the member is known to have every synchronous commit; true in asynchronous mode. */

@@ -148,10 +148,6 @@ final class Fencing {
         return new Action.StopPostgres(s.memory().failure(TaskKind.STOP).isPresent());
     }
 
-    static Optional<org.pgregent.core.model.Lsn> lastPosition(Situation s) {
-        return s.postgres().control().filter(c -> c.state().equals("shut down")).map(c -> c.checkpoint());
-    }
-
     static Optional<Decision> disarmGuard(Situation s) {
         if (!s.node().guard().isArmed()) {
             return Optional.empty();
@@ -214,7 +210,7 @@ final class Fencing {
         }
         if (s.iLead()) {
             return s.then(
-                    new Action.ReleaseLeadership(lastPosition(s)),
+                    new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
                     "not promoting self because the guard cannot be started",
                     s.lettingOthersRace());
         }

@@ -60,7 +60,7 @@ final class Recovery {
         }
         return s.iLead()
                 ? s.then(
-                        new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
                         "removed leader lock because postgres is not running")
                 : s.waitBecause("postgres is not running");
     }

@@ -31,7 +31,7 @@ final class RequiredWatchdog {
         }
         return s.iLead()
                 ? s.then(
-                        new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
                         "Not promoting self because watchdog could not be activated",
                         s.lettingOthersRace())
                 : Optional.empty();

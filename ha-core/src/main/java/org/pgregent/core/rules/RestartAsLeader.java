@@ -72,7 +72,7 @@ final class RestartAsLeader {
         return Successor.ifSuccessorExists(
                         s,
                         () -> s.then(
-                                new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                                new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
                                 failed.map(kind -> describeStepDown(s, kind)).orElse("Primary crashed. Failing over."),
                                 giveUp(s)))
                 .or(() -> startAgain(s));

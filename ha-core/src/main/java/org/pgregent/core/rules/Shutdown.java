@@ -56,7 +56,7 @@ final class Shutdown {
         }
         return s.iLead()
                 ? s.then(
-                        new Action.ReleaseLeadership(Fencing.lastPosition(s)),
+                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
                         "agent shutdown: PostgreSQL is stopped, releasing the leader key")
                 : Drain.awaitResume(s)
                         .or(() -> s.then(
