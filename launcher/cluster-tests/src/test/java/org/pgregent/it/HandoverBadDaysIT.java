@@ -1,5 +1,6 @@
 package org.pgregent.it;
 
+import org.pgregent.launcher.demo.LocalCluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.it.ClusterHarness.run;
 
@@ -55,6 +56,31 @@ class HandoverBadDaysIT {
     private static String switchOver(DemoNode leader, DemoNode candidate) throws Exception {
         return SwitchoverIT.retryIfNoCandidate(() ->
                 SwitchoverIT.request(leader, "POST", "/switchover", SwitchoverIT.switchoverBody(leader, candidate)));
+    }
+
+    /** The position in the DCS is up to a loop_wait old, so the standby seems to be current until the key is released. */
+    @Test
+    void thePrimaryIsShutDownRightAfterABulkLoadThatTheStandbyHasMissed() throws Exception {
+        try (ClusterHarness harness = ClusterHarness.create("missed-load", 2, new LocalCluster.Timers(60, 20, 10))
+                .withDynamic("primary_start_timeout", 0)
+                .started()) {
+            DemoNode primary = harness.leader();
+            long postmaster = harness.postmasterPid(primary).orElseThrow();
+            harness.execute(
+                    primary,
+                    "ALTER ROLE " + harness.awaitValue(primary, "SELECT usename FROM pg_stat_replication") + " NOLOGIN");
+            harness.execute(primary, "SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
+            harness.execute(primary, "CREATE TABLE t AS SELECT generate_series(1, 100000) AS x");
+
+            ClusterHarness.signal("INT", postmaster);
+
+            harness.await("a new postmaster", () -> harness.postmasterPid(primary)
+                    .filter(pid -> pid != postmaster)
+                    .isPresent());
+            assertThat(harness.awaitValue(primary, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"))
+                    .as("the timeline; an election would begin a new one")
+                    .isEqualTo("00000001");
+        }
     }
 
     @Test
