@@ -76,8 +76,11 @@ final class SyncLeader {
      */
     private static boolean isDemotionComplete(Situation s) {
         Timeline last = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
+        // A standby leader is elected without votes, so a voter in quorum mode may lack commits.
+        boolean hasAllCommits = s.cluster().activeSync().orElseThrow().votesNeededBy(s.me()) == 0
+                && !s.postgres().sync().newClone();
         return s.isInLeadersRole()
-                && (s.cluster().activeSync().orElseThrow().isMember(s.me())
+                && (hasAllCommits
                         || s.postgres().wal().timeline().filter(last::isBefore).isPresent());
     }
 

@@ -372,7 +372,7 @@ final class Ledger {
             }
         }
         if (write.key().equals("sync")) {
-            cluster.syncGuarantee().written(write.value());
+            cluster.syncGuarantee().written(write.writer(), write.value());
         }
         if (write.key().equals("sync") || write.key().equals("failsafe")) {
             cluster.syncGuarantee().checkFailsafeKey();

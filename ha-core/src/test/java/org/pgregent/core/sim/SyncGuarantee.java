@@ -100,8 +100,9 @@ final class SyncGuarantee {
         promised = Optional.empty();
     }
 
-    void written(Optional<String> value) {
+    void written(String writer, Optional<String> value) {
         if (value.isEmpty()) {
+            checkDeletion(writer);
             forget();
             return;
         }
@@ -121,6 +122,18 @@ final class SyncGuarantee {
         }
         key = Optional.of(next);
         check();
+    }
+
+    /** The operator may cancel a demotion, and without the /sync key the standby leader would then be promoted. */
+    private void checkDeletion(String writer) {
+        boolean demoting = !cluster.otherSite().isPrimary()
+                && cluster.dcs().text(SimCluster.BASE + "/config").orElse("").contains("\"standby_cluster\":{");
+        if (demoting && cluster.operator().wantsSynchronousMode() && !isExcused()) {
+            promised.filter(last -> !last.isPrefixOf(cluster.node(writer).postgres().wal))
+                    .ifPresent(last -> cluster.violated(
+                            Invariant.SYNC_KEPT,
+                            writer + " deletes the /sync key during a demotion without the commit at " + last));
+        }
     }
 
     private Key parse(String text) {

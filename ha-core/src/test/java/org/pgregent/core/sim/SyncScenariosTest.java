@@ -1,5 +1,6 @@
 package org.pgregent.core.sim;
 
+import org.junit.jupiter.api.Test;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
@@ -44,6 +45,26 @@ class SyncScenariosTest {
                     assertThat(run(SCENARIOS.get(name), mutant).map(Violation::invariant))
                             .contains(mutant.invariant());
                 }));
+    }
+
+    /** Only one voter is left after the demotion has begun, and the other one has confirmed the last commits. */
+    @Test
+    void aStandbyLeaderThatMayLackCommitsKeepsTheSyncKey() {
+        Scenario demotionIsCanceled = (cluster, primary, standbys) -> {
+            cluster.network().cut(primary.index(), standbys.get(0).index(), 70 * SECOND);
+            runFor(cluster, 0.5);
+            primary.crashAgent();
+            cluster.operator().set("standby_cluster", Map.of("host", primary.name()));
+            primary.crashMachine();
+            standbys.get(1).crashMachine();
+            cluster.liveness().suspendUntil(150 * SECOND);
+            runFor(cluster, 60);
+            cluster.operator().set("standby_cluster", null);
+            runFor(cluster, 20);
+            standbys.get(1).startAgent();
+        };
+
+        assertThat(run(demotionIsCanceled, Mutant.NONE)).isEmpty();
     }
 
     private static Optional<Violation> run(Scenario scenario, Mutant mutant) {

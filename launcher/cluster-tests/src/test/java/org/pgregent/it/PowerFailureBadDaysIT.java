@@ -130,6 +130,38 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
         }
     }
 
+    /** A standby cluster elects its leader without votes, so that node may lack commits when the demotion is canceled. */
+    @Test
+    void aDemotionIsCanceledWhileTheOnlyRunningVoterLacksACommit() throws Exception {
+        try (ClusterHarness harness =
+                SyncSteps.inMode(cluster("canceled-demotion", 3, Map.of()), "quorum").started()) {
+            DemoNode old = harness.leader();
+            List<DemoNode> voters = SyncSteps.awaitVoters(harness, "/quorum", 2);
+            DemoNode behind = voters.get(0);
+            harness.await("a quorum of 1", () -> harness.logOf(old).contains("quorum to 1 of"));
+            SyncSteps.holdBackWal(harness, old, behind);
+            harness.execute(old, "CREATE TABLE t AS SELECT 42 AS x");
+            harness.killAgentAndPostgres(old);
+            harness.killAgentAndPostgres(voters.get(1));
+
+            editConfig(behind, "standby_cluster={host: 127.0.0.1, port: 1}");
+            harness.await("a standby leader", () -> SyncSteps.returnsStatus(harness, behind, "/standby-leader", 200));
+            editConfig(behind, "standby_cluster=null");
+            harness.await(
+                    "the standby leader to step down or be promoted",
+                    () -> !SyncSteps.returnsStatus(harness, behind, "/leader", 200) || !harness.isStandby(behind));
+            harness.start(voters.get(1));
+
+            assertThat(harness.awaitValue(harness.awaitLeaderOtherThan(old), "SELECT to_regclass('t') IS NOT NULL"))
+                    .isEqualTo("t");
+        }
+    }
+
+    private static void editConfig(DemoNode node, String setting) throws Exception {
+        assertThat(CtlProgram.viaDcs(node, "", "edit-config", "--force", "-s", setting))
+                .matches(result -> result.exit() == 0);
+    }
+
     @Test
     void theVotersRestartWithoutThePrimaryAndRestoreCommandIsSlowToFail() throws Exception {
         Map<String, Object> slow =
