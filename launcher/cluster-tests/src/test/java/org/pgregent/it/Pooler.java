@@ -44,7 +44,8 @@ public final class Pooler implements AutoCloseable {
     private final ClusterHarness harness;
     private final Path directory;
     private final int port = FreePorts.take(1).get(0);
-    private final Process process;
+    private final List<String> command;
+    private Process process;
 
     /** Starts a pooler that all agents manage, and that connects through HAProxy. Call this before starting the agents. */
     public static Pooler before(Haproxy haproxy, ClusterHarness harness) throws Exception {
@@ -80,10 +81,14 @@ public final class Pooler implements AutoCloseable {
                         .formatted(ADMIN_PASSWORD, harness.cluster().password()));
         String owner = Files.getOwner(harness.nodes().get(0).directory()).getName();
         ClusterHarness.run("chown", "-R", owner, directory.toString());
-        List<String> command = new ArrayList<>(List.of("/usr/sbin/pgbouncer", directory + "/pgbouncer.ini"));
+        command = new ArrayList<>(List.of("/usr/sbin/pgbouncer", directory + "/pgbouncer.ini"));
         if (!owner.equals(System.getProperty("user.name"))) {
             command.addAll(List.of("-u", owner));
         }
+        start();
+    }
+
+    void start() throws IOException {
         process = new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .redirectOutput(directory.resolve("pgbouncer.log").toFile())
@@ -212,6 +217,16 @@ public final class Pooler implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+    }
+
+    /** Overwrites the databases file and reloads PgBouncer, as a configuration management tool would. */
+    void deploy(String databases) throws IOException, InterruptedException {
+        Files.writeString(directory.resolve("databases.ini"), databases);
+        ClusterHarness.signal("HUP", process.pid());
+    }
+
+    String databases() throws IOException {
+        return Files.readString(directory.resolve("databases.ini"));
     }
 
     void kill() {

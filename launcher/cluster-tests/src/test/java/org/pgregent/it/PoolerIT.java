@@ -162,6 +162,44 @@ public class PoolerIT {
         }
     }
 
+    @Test
+    void aPoolerThatWasDownDuringASwitchoverAndBackLeadsToThePrimary() throws Exception {
+        try (ClusterHarness harness = ClusterHarness.create("pooler-down", 2, ClusterHarness.LONG_TTL);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode first = harness.started().leader();
+            pooler.awaitLeadsTo(first);
+            pooler.kill();
+            for (int round = 0; round < 2; round++) {
+                DemoNode old = awaitCandidates(harness, false);
+                assertThat(SwitchoverIT.retryIfNoCandidate(() -> requestSwitchover(old)))
+                        .startsWith("200 ");
+                String address = "port=" + harness.awaitLeaderOtherThan(old).postgresPort();
+                harness.await(address + " in the databases file", () -> pooler.databases()
+                        .contains(address));
+            }
+
+            pooler.start();
+
+            pooler.awaitLeadsTo(first);
+        }
+    }
+
+    @Test
+    void aDatabasesFileThatIsDeployedWithAStandbysAddressIsCorrected() throws Exception {
+        try (ClusterHarness harness = ClusterHarness.create("pooler-deployed", 2, ClusterHarness.LONG_TTL);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode leader = harness.started().leader();
+            pooler.awaitLeadsTo(leader);
+
+            pooler.deploy("[databases]\npostgres = host=127.0.0.1 port=%d pool_size=3\n"
+                    .formatted(harness.nodesExcept(leader).get(0).postgresPort()));
+
+            harness.await("the file to be corrected", () -> pooler.databases()
+                    .contains("port=" + leader.postgresPort() + " pool_size=3"));
+            pooler.awaitLeadsTo(leader);
+        }
+    }
+
     /** Returns the pid of the backend. */
     private static int beginTransaction(Connection connection) throws SQLException {
         connection.setAutoCommit(false);

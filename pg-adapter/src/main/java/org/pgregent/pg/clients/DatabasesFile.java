@@ -20,7 +20,21 @@ final class DatabasesFile {
     private static final Pattern ENTRY = Pattern.compile("\\s*(\"(?:[^\"]|\"\")*\"|[^\\s=;#%\\[][^\\s=]*)\\s*=(.*)");
     private static final Pattern PARAMETER = Pattern.compile("\\s*(\\w+)\\s*=\\s*('(?:[^']|'')*'|\\S*)");
 
+    private static final long SETTLED_MILLIS = 1000;
+
     private DatabasesFile() {}
+
+    /** A file that is being written may be incomplete, so it does not count. One that cannot be read does. */
+    static boolean isOutdated(Path file, Upstream primary) {
+        try {
+            String text = Files.readString(file, StandardCharsets.ISO_8859_1);
+            long age =
+                    System.currentTimeMillis() - Files.getLastModifiedTime(file).toMillis();
+            return Math.abs(age) > SETTLED_MILLIS && !text.equals(pointedTo(text, primary.host(), primary.port()));
+        } catch (IOException reportedByTheNextWrite) {
+            return true;
+        }
+    }
 
     static void pointTo(Path link, Upstream primary) throws IOException {
         boolean exists = Files.exists(link);

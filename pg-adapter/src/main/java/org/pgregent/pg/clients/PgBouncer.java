@@ -58,6 +58,10 @@ final class PgBouncer implements AutoCloseable {
 
     private volatile ClientsView.Poolers state = new ClientsView.Poolers(Optional.empty(), false);
     private Optional<Upstream> directedTo = Optional.empty();
+
+    /** Whether the databases file was found with another address, which the pooler may have loaded. */
+    private boolean needsReload;
+
     private Optional<PoolerPlan> tested = Optional.empty();
     private Optional<Connection> kept = Optional.empty();
     private int failedResumes;
@@ -116,8 +120,14 @@ final class PgBouncer implements AutoCloseable {
         consoleProblem().ifPresent(this::warn);
         try {
             Optional<PoolerPlan> plan = awaitChange(Optional.empty(), 0);
+            Optional<PoolerPlan> reached = Optional.empty();
             while (plan.isPresent()) {
-                plan = awaitChange(plan, attempt(plan.get()) ? 0 : RETRY_MILLIS);
+                boolean outdated = isFileOutdated(plan.get());
+                needsReload |= outdated;
+                if (outdated || !plan.equals(reached)) {
+                    reached = attempt(plan.get()) ? plan : Optional.empty();
+                }
+                plan = awaitChange(plan, RETRY_MILLIS);
             }
             if (state.paused()) {
                 attempt(new PoolerPlan(Optional.empty(), Optional.empty(), false, List.of()));
@@ -127,11 +137,23 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
+    /**
+     * A deployment may overwrite the file. It also names a former leader if the pooler was down while the leader changed
+     * and changed back. A plan without members is ignored, because its leader is only the last known one.
+     */
+    private boolean isFileOutdated(PoolerPlan plan) {
+        return plan.drain().isEmpty()
+                && !plan.members().isEmpty()
+                && config.databasesFile()
+                        .flatMap(file -> plan.leader().filter(leader -> DatabasesFile.isOutdated(file, leader)))
+                        .isPresent();
+    }
+
     /** Returns whether the pooler is now in the planned state. */
     private boolean attempt(PoolerPlan plan) throws InterruptedException {
         boolean draining = plan.drain().isPresent();
-        Optional<Upstream> newLeader =
-                plan.leader().filter(leader -> !draining && !plan.leader().equals(directedTo));
+        Optional<Upstream> newLeader = plan.leader()
+                .filter(leader -> !draining && (needsReload || !plan.leader().equals(directedTo)));
         boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
         if (untested && (state.paused() || newLeader.isPresent()) && !awaitLeader(plan)) {
             return false;
@@ -255,6 +277,7 @@ final class PgBouncer implements AutoCloseable {
                         config.console(),
                         newLeader.get().name());
                 directedTo = newLeader;
+                needsReload = false;
             }
         } finally {
             if (execute(statement, "RESUME", "not paused")) {
