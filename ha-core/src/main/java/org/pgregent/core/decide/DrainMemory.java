@@ -53,12 +53,17 @@ public record DrainMemory(Optional<Long> startedNanos, Optional<Seen> seen) impl
         // Patroni does not delete the key, and without the DCS this node would not learn that it was deleted.
         boolean endIsVisible = s.cluster().reachable()
                 && s.cluster().leaderMember().map(MemberView::runsPgregent).orElse(true);
+        // An agent that has just started cannot tell the key's age, and the others may have ended the pause long ago.
+        boolean tooLate = seen.isEmpty()
+                && stopped
+                && s.memory().dcs().seenNanos() == s.memory().startedNanos();
         return new Seen(
                 known.version(),
                 known.sinceNanos(),
                 stopped,
                 known.holds()
                         && endIsVisible
+                        && !tooLate
                         && s.now().since(known.sinceNanos()).compareTo(limit) < 0);
     }
 
