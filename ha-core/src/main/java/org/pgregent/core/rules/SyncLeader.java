@@ -76,11 +76,14 @@ final class SyncLeader {
      */
     private static boolean isDemotionComplete(Situation s) {
         Timeline last = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
+        SyncView key = s.cluster().activeSync().orElseThrow();
         // A standby leader is elected without votes, so a voter in quorum mode may lack commits.
-        boolean hasAllCommits = s.cluster().activeSync().orElseThrow().votesNeededBy(s.me()) == 0
-                && !s.postgres().sync().newClone();
+        boolean hasAllCommits = key.votesNeededBy(s.me()) == 0;
+        // After a site has been cloned from its source, the key would bar all its nodes from a later promotion.
+        boolean wasCloned = key.isMember(s.me()) && s.postgres().sync().newClone();
         return s.isInLeadersRole()
                 && (hasAllCommits
+                        || wasCloned
                         || s.postgres().wal().timeline().filter(last::isBefore).isPresent());
     }
 
