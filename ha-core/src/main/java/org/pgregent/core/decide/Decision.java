@@ -1,11 +1,11 @@
 package org.pgregent.core.decide;
 
-import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.PoolerPlan;
 import static java.util.Objects.requireNonNull;
 
 import java.time.Duration;
 import java.util.Optional;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.PoolerPlan;
 
 /**
  * The result of one HA cycle. {@code revisitIn} is the maximum delay until the next cycle.

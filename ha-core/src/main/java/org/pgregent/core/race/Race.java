@@ -112,8 +112,8 @@ public final class Race {
     }
 
     /**
-     * A leader publishes its shutdown checkpoint when it releases the key. After a DCS outage, that position may be far
-     * beyond the one in the DCS. The members of a standby cluster then catch up from the source.
+     * A leader publishes its shutdown checkpoint when it releases the key, and that position may be far beyond the one
+     * in the DCS. A standby cluster is exempt, because its members then catch up from the source.
      */
     private static boolean lagsAfterRelease(Situation s, Candidate candidate) {
         return !s.inStandbyCluster()

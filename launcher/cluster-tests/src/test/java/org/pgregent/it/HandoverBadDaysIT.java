@@ -1,6 +1,5 @@
 package org.pgregent.it;
 
-import org.pgregent.launcher.demo.LocalCluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.it.ClusterHarness.run;
 
@@ -17,6 +16,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.launcher.demo.DemoNode;
+import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests switchovers and failovers while the leader or the candidate has a problem. */
 @Timeout(600)
@@ -68,7 +68,8 @@ class HandoverBadDaysIT {
             long postmaster = harness.postmasterPid(primary).orElseThrow();
             harness.execute(
                     primary,
-                    "ALTER ROLE " + harness.awaitValue(primary, "SELECT usename FROM pg_stat_replication") + " NOLOGIN");
+                    "ALTER ROLE " + harness.awaitValue(primary, "SELECT usename FROM pg_stat_replication")
+                            + " NOLOGIN");
             harness.execute(primary, "SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
             harness.execute(primary, "CREATE TABLE t AS SELECT generate_series(1, 100000) AS x");
 

@@ -49,7 +49,8 @@ class HeapIT {
     @Test
     void theHeapDoesNotGrowDuringADayOfCycles() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = SyncSteps.inMode(ClusterHarness.create("heap", 2, ClusterHarness.LONG_TTL), "on")
+                ClusterHarness harness = SyncSteps.inMode(
+                                ClusterHarness.create("heap", 2, ClusterHarness.LONG_TTL), "on")
                         .withDcs("etcd3", etcd.section())
                         .started();
                 Dcs dcs = DcsClients.of("etcd", "etcd3", etcd.section(), harness.cluster())) {
@@ -64,7 +65,8 @@ class HeapIT {
             for (DemoNode node : harness.nodes()) {
                 long first = before.remove(0);
                 long last = liveHeap(harness, node);
-                System.out.printf("MEASURED live heap: %d kB, and %d kB after %d cycles%n", first >> 10, last >> 10, CYCLES);
+                System.out.printf(
+                        "MEASURED live heap: %d kB, and %d kB after %d cycles%n", first >> 10, last >> 10, CYCLES);
                 assertThat(last).as("the live heap of " + node.name()).isLessThan(first + MB / 2);
             }
         }
@@ -76,7 +78,10 @@ class HeapIT {
         String key = base + "/initialize";
         byte[] value = dcs.readAll(base, TIMEOUT).entries().get(key).text().getBytes(StandardCharsets.UTF_8);
         for (DemoNode node : harness.nodes()) {
-            while (number("pgregent_cycle_duration_seconds_count\\S*", SwitchoverIT.request(node, "GET", "/metrics", "")) < total) {
+            while (number(
+                            "pgregent_cycle_duration_seconds_count\\S*",
+                            SwitchoverIT.request(node, "GET", "/metrics", ""))
+                    < total) {
                 for (int write = 0; write < 200; write++) {
                     dcs.put(key, value, Expect.anything(), Optional.empty(), TIMEOUT);
                     Thread.sleep(5);
@@ -89,7 +94,8 @@ class HeapIT {
     void fiveHundredTlsClientsWithLargeHeadersDoNotExhaustTheHeap() throws Exception {
         ExecutorService clients = Executors.newFixedThreadPool(CONNECTIONS);
         Queue<Socket> sockets = new ConcurrentLinkedQueue<>();
-        try (ClusterHarness harness = ClusterHarness.create("heap-tls", 1, ClusterHarness.LONG_TTL).started()) {
+        try (ClusterHarness harness =
+                ClusterHarness.create("heap-tls", 1, ClusterHarness.LONG_TTL).started()) {
             DemoNode node = harness.leader();
             Optional<Long> postmaster = harness.postmasterPid(node);
             SocketFactory tls = enableTls(harness, node);
@@ -122,11 +128,16 @@ class HeapIT {
         Files.setOwner(issued.key(), Files.getOwner(node.directory()));
         harness.edit(node, config -> {
             ClusterHarness.section(config, "restapi")
-                    .putAll(Map.of("certfile", issued.certificate().toString(), "keyfile", issued.key().toString()));
+                    .putAll(Map.of(
+                            "certfile",
+                            issued.certificate().toString(),
+                            "keyfile",
+                            issued.key().toString()));
             return config;
         });
         harness.signalAgent(node, "HUP");
-        return ReloadingTls.of(new TlsFiles(Optional.of(ca.ca()), Optional.empty(), Optional.empty(), Optional.empty(), true))
+        return ReloadingTls.of(
+                        new TlsFiles(Optional.of(ca.ca()), Optional.empty(), Optional.empty(), Optional.empty(), true))
                 .context()
                 .getSocketFactory();
     }
@@ -142,7 +153,8 @@ class HeapIT {
                             .formatted(path, "x".repeat(7000))
                             .getBytes(StandardCharsets.UTF_8));
             return "HTTP/1.1 200 OK"
-                    .equals(new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8)).readLine());
+                    .equals(new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8))
+                            .readLine());
         } catch (IOException closed) {
             return false;
         }

@@ -133,8 +133,8 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
     /** A standby cluster elects its leader without votes, so that node may lack commits when the demotion is canceled. */
     @Test
     void aDemotionIsCanceledWhileTheOnlyRunningVoterLacksACommit() throws Exception {
-        try (ClusterHarness harness =
-                SyncSteps.inMode(cluster("canceled-demotion", 3, Map.of()), "quorum").started()) {
+        try (ClusterHarness harness = SyncSteps.inMode(cluster("canceled-demotion", 3, Map.of()), "quorum")
+                .started()) {
             DemoNode old = harness.leader();
             List<DemoNode> voters = SyncSteps.awaitVoters(harness, "/quorum", 2);
             DemoNode behind = voters.get(0);

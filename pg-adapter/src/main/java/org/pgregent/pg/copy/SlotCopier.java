@@ -1,6 +1,5 @@
 package org.pgregent.pg.copy;
 
-import org.pgregent.pg.observe.WalRecords;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -20,7 +19,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.Lsn;
@@ -30,6 +28,7 @@ import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
+import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;

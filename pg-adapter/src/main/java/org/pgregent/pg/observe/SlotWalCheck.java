@@ -8,11 +8,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.Role;
-import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
@@ -52,7 +50,8 @@ final class SlotWalCheck {
         try (Stream<Path> files = Files.list(walDir)) {
             long size = controlData.listing(deadline, Duration.ofDays(1)).number("Bytes per WAL segment");
             String needed = WalRecords.segmentNumber(slot.restartLsn().get(), size);
-            if (files.flatMap(file -> WalRecords.segmentNumber(file.getFileName().toString()).stream())
+            if (files.flatMap(
+                            file -> WalRecords.segmentNumber(file.getFileName().toString()).stream())
                     .noneMatch(number -> number.compareTo(needed) <= 0)) {
                 return true;
             }

@@ -1,6 +1,5 @@
 package org.pgregent.pg.observe;
 
-import java.util.Optional;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -8,6 +7,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
@@ -29,9 +29,8 @@ import org.slf4j.LoggerFactory;
 /** Reads the WAL of the data directory, mostly with pg_waldump. No server is needed for that. */
 public final class WalRecords {
 
-    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
-
     private static final Logger LOG = LoggerFactory.getLogger(WalRecords.class);
+    private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
 
     /** The sizes of XLogPageHeaderData and XLogLongPageHeaderData (xlog_internal.h) in PostgreSQL 12 to 18. */
     private static final int SHORT_HEADER = 24;
