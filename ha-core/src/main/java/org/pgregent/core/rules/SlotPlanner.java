@@ -196,7 +196,13 @@ final class SlotPlanner {
     private static Optional<Lsn> advanceTarget(Situation s, Slot slot, Optional<Lsn> wanted) {
         Lsn limit =
                 s.postgres().wal().written().or(s.postgres().wal()::replayed).orElse(Lsn.ZERO);
+        // On another timeline, the same LSN stands for other changes, which the consumer has not received.
+        boolean onOtherTimeline = s.cluster()
+                .timeline()
+                .flatMap(current -> s.postgres().wal().timeline().filter(own -> !own.equals(current)))
+                .isPresent();
         return wanted.filter(target -> !slot.active() && !slot.lost() && !slot.isSynced())
+                .filter(target -> slot.physical() || !onOtherTimeline)
                 .map(target -> Lsn.min(target, limit))
                 .filter(target -> slot.position().filter(target::isAfter).isPresent());
     }
