@@ -213,6 +213,15 @@ class FailsafeTest {
         assertThat(SimulationTest.of(2_000_461).mode(MODE).run().violation()).isEmpty();
     }
 
+    /**
+     * The DCS loses its data after a failsafe request. The primary acquires the leader key with a new lease, whose first
+     * renewal times out. The guard must still get the new deadline, or it would kill the healthy primary at the old one.
+     */
+    @Test
+    void theGuardGetsTheDeadlineOfANewLeaseAlthoughItsRenewalFails() {
+        assertThat(SimulationTest.of(1_234_006_242).run().violation()).isEmpty();
+    }
+
     private void leadWithoutTheKey() {
         cut(leader, cluster.network().dcs(), 1000);
         run(45);
