@@ -212,7 +212,9 @@ final class ActionExecutor {
             LOG.warn(
                     "Could not renew the DCS lease; retrying: {}",
                     lease.view().error().orElse("it has expired"));
-            if (keep.armGuard() && (!guard.isArmed() || guard.acknowledged().endsBefore(lease.view().writeRight()))) {
+            if (keep.armGuard()
+                    && (!guard.isArmed()
+                            || guard.acknowledged().endsBefore(lease.view().writeRight()))) {
                 // The guard has no deadline yet, or that of a former lease. Send it the one from the last renewal.
                 guard.arm();
             }

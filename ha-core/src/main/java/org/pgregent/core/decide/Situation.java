@@ -360,7 +360,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .orElse(false);
     }
 
-    /** Whether this node is the requested candidate, or acquired the leader key in a switchover without a candidate. */
+    /** Whether this node is the requested candidate, or acquired the leader key for the pending request. */
     public boolean leadsByRequest() {
         return isRequestedCandidate()
                 || dueRequest()

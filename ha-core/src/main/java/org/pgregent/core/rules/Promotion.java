@@ -34,7 +34,12 @@ final class Promotion {
                     new Action.StopPostgres(true),
                     "promotion failed and may still happen: stopping PostgreSQL" + s.lastFailure(TaskKind.PROMOTE));
         }
-        if (s.paused() && !s.leadsByRequest()) {
+        // A node that stands in for an unreachable candidate was elected automatically, which maintenance mode forbids.
+        boolean requested = s.isRequestedCandidate()
+                || ownRequest(s)
+                        .filter(own -> own.value().candidate().isEmpty())
+                        .isPresent();
+        if (s.paused() && !requested) {
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
                     "removed leader lock because postgres is not running as primary");
