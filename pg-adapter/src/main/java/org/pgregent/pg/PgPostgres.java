@@ -1,5 +1,6 @@
 package org.pgregent.pg;
 
+import org.pgregent.core.model.StandbyCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -184,6 +185,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public PostgresView observe(Duration timeout) {
         process.log().truncateIfLarge();
         PostgresView view = observer.observe(server.applied(), catchUpPending, Deadline.in(timeout));
+        crashRecovery.recordRole(view);
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::markCompleted);
         }
@@ -420,10 +422,34 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(timeout);
-        if (crashRecovery.isBaseBackup()
-                || !wal.sufficesForHotStandby(controlData.listing(deadline, Duration.ZERO), deadline)) {
+        ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
+        if ((crashRecovery.isBaseBackup() || !wal.sufficesForHotStandby(listing, deadline))
+                && mayWriteCheckpoint(settings, listing.control().latestTimeline(), deadline)) {
             recoverCrashWithAnyConfiguration(settings, deadline);
             crashRecovery.recordCheckpoint(deadline);
+        }
+    }
+
+    /**
+     * In a standby cluster, a checkpoint would fork the source's WAL if the data directory is a snapshot of the source,
+     * or if the source has been promoted. In both cases the source sends the WAL that the standby needs to open.
+     */
+    private boolean mayWriteCheckpoint(PostgresSettings settings, Timeline timeline, Deadline deadline)
+            throws PostgresException {
+        Optional<StandbyCluster> standbyCluster = settings.replication().standbyCluster();
+        if (standbyCluster.isPresent() && !crashRecovery.wasPrimaryOn(timeline)) {
+            return false;
+        }
+        Optional<Upstream> source = standbyCluster.flatMap(StandbyCluster::source);
+        if (source.isEmpty()) {
+            return true;
+        }
+        files.beforeConnecting(settings);
+        try {
+            return !timeline.isBefore(timelineCheck.identify(source.get(), deadline).timeline());
+        } catch (PostgresException e) {
+            LOG.info("Assuming that the source has not been promoted: {}", e.getMessage());
+            return true;
         }
     }
 

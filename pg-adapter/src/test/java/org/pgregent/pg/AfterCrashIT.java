@@ -1,5 +1,6 @@
 package org.pgregent.pg;
 
+import org.pgregent.core.model.StandbyCluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.core.model.PostgresSettings.NONE;
@@ -110,7 +111,37 @@ class AfterCrashIT {
         assertThat(control(a).cleanlyShutDown()).isTrue();
     }
 
+    @Test
+    void inAStandbyClusterOnlyTheNodesOwnCrashIsRecoveredAndOnlyIfTheSourceIsNotPromoted() throws Exception {
+        startStandby();
+        assertThat(a.postgres.observe(LONG).isPrimary()).isTrue();
+        crashWithOpenSubtransactions(70);
+        Path marker = a.config.directories().stateDir().resolve("primary-timeline");
+        Path hidden = Files.move(marker, tempDir.resolve("hidden"));
+        a.postgres.recoverCrashIfNeeded(following(b), LONG);
+        assertThat(control(a).crashedAsPrimary()).as("a snapshot of another server is left as it is").isTrue();
+
+        Files.move(hidden, marker);
+        b.postgres.promote(new Timeline(2), LONG);
+        a.postgres.recoverCrashIfNeeded(following(b), LONG);
+        assertThat(control(a).crashedAsPrimary()).as("a promoted source makes recovery needless").isTrue();
+
+        b.postgres.stop(StopMode.FAST, LONG);
+        a.postgres.recoverCrashIfNeeded(following(b), LONG);
+        assertThat(control(a).cleanlyShutDown()).isTrue();
+    }
+
+    private static PostgresSettings following(PgFixture source) {
+        StandbyCluster section = new StandbyCluster(Map.of("host", "127.0.0.1", "port", source.config.network().port()));
+        return NONE.with(new PostgresSettings.Replication(Optional.of(section), false, false, false, false));
+    }
+
     private void crashDuringSubtransactions(int count) throws Exception {
+        crashWithOpenSubtransactions(count);
+        a.postgres.recoverCrashIfNeeded(NONE, LONG);
+    }
+
+    private void crashWithOpenSubtransactions(int count) throws Exception {
         a.sql("CREATE TABLE IF NOT EXISTS t (x int)");
         try (Connection connection = a.connect();
                 Statement batch = connection.createStatement()) {
@@ -118,7 +149,6 @@ class AfterCrashIT {
             a.sql("CHECKPOINT");
             a.postgres.stop(StopMode.IMMEDIATE, LONG);
         }
-        a.postgres.recoverCrashIfNeeded(NONE, LONG);
     }
 
     @Test

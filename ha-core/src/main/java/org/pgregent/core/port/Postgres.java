@@ -99,7 +99,8 @@ public interface Postgres {
 
     /**
      * Runs crash recovery of a former primary in single-user mode, but only if the server, started as a standby without
-     * an upstream, would otherwise never accept connections.
+     * an upstream, would otherwise never accept connections. In a standby cluster, it does nothing if the source has a
+     * later timeline, or if the data directory is a snapshot of another server.
      */
     void recoverCrashIfNeeded(PostgresSettings settings, Duration timeout)
             throws PostgresException, InterruptedException;

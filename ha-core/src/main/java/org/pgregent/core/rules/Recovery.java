@@ -21,6 +21,9 @@ final class Recovery {
     private static final Set<TaskKind> REJOIN_TASKS = Set.of(
             TaskKind.STOP, TaskKind.CRASH_RECOVERY, TaskKind.CHECK_DIVERGENCE, TaskKind.REWIND, TaskKind.REINITIALIZE);
 
+    /** The number of attempts at crash recovery in a standby cluster. */
+    private static final int RECOVERIES_MAX = 3;
+
     private Recovery() {}
 
     static Optional<Decision> waitForDcs(Situation s) {
@@ -108,11 +111,13 @@ final class Recovery {
         }
         boolean needsComparison = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
         // The source of a standby cluster may be down for good, so start without a comparison if none is possible.
+        // Crash recovery runs only after such an attempt.
         boolean cannotCompare = s.inStandbyCluster()
                 && (s.backingOff(TaskKind.CHECK_DIVERGENCE)
                         || s.node()
                                 .task()
-                                .filter(last -> last.kind() == TaskKind.CHECK_DIVERGENCE)
+                                .map(TaskView::kind)
+                                .filter(last -> last == TaskKind.CHECK_DIVERGENCE || last == TaskKind.CRASH_RECOVERY)
                                 .isPresent());
         if (!needsComparison || cannotCompare || verdict.equals(Optional.of(Divergence.NONE))) {
             return startFollowing(s);
@@ -151,6 +156,16 @@ final class Recovery {
     }
 
     private static Optional<Decision> startFollowing(Situation s) {
+        // After a crash during the demotion to a standby cluster, the source has no newer WAL until it is promoted. If
+        // crash recovery keeps failing, start all the same, because that promotion also lets the standby open.
+        boolean givenUp = s.memory()
+                .failure(TaskKind.CRASH_RECOVERY)
+                .filter(failure -> failure.times() >= RECOVERIES_MAX)
+                .isPresent();
+        Optional<Decision> recovery = s.followsSource() && !givenUp ? recoverCrash(s) : Optional.empty();
+        if (recovery.isPresent()) {
+            return recovery;
+        }
         return s.backingOff(TaskKind.START_REPLICA)
                 ? s.waitBecause(
                         "waiting before the next attempt to start PostgreSQL" + s.lastFailure(TaskKind.START_REPLICA),
@@ -259,7 +274,9 @@ final class Recovery {
     }
 
     /**
-     * Runs crash recovery before a crashed primary starts as a standby without an upstream. The task acts only if an open transaction had over 64 subtransactions, because the standby might then never accept connections. Crash recovery is a last resort: its checkpoint makes this node diverge if another node is promoted first.
+     * Runs crash recovery before a crashed primary starts as a standby while no other member leads. The task acts only
+     * if an open transaction had over 64 subtransactions, because the standby might then never accept connections.
+     * Crash recovery is a last resort: its checkpoint makes this node diverge if another node is promoted first.
      */
     private static Optional<Decision> recoverCrash(Situation s) {
         boolean crashed =

@@ -1,5 +1,6 @@
 package org.pgregent.core.sim;
 
+import org.pgregent.core.model.StandbyCluster;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -41,7 +42,8 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public PostgresView observe(Duration timeout) {
         SimThread thread = enter("observe", 4 * MILLI);
-        if (pg.isUnresponsive() && !pg.rejectsAgent()) {
+        // Like the real adapter, the simulated one queries only a server whose postmaster exists.
+        if (pg.isAlive() && pg.isUnresponsive() && !pg.rejectsAgent()) {
             thread.sleep(Math.min(QUERY_TIMEOUT, timeout.toNanos()));
         }
         PostgresView view = PgViews.of(node, configuration);
@@ -274,7 +276,12 @@ final class SimPostgres extends SimPort implements Postgres {
         SimThread thread = enter("single-user mode", 30 * MILLI);
         requireStopped("single-user mode");
         work(thread, "pg_waldump", 10 * MILLI, 300 * MILLI, timeout, () -> true);
-        if (cluster.replication().isOverflowed(pg.wal)) {
+        boolean sourceIsPromoted = settings.replication()
+                .standbyCluster()
+                .flatMap(StandbyCluster::source)
+                .filter(source -> serves(cluster.node(source.host())))
+                .isPresent();
+        if (cluster.replication().isOverflowed(pg.wal) && !sourceIsPromoted) {
             long begun = scheduler.now();
             await(thread, "single-user mode", timeout, () -> scheduler.now() - begun >= pg.recoveryNanos);
             work(thread, "single-user mode", 500 * MILLI, 3000 * MILLI, timeout, () -> !pg.diskFull());

@@ -88,6 +88,23 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
         }
     }
 
+    /** The source of the standby cluster cannot be reached, so only crash recovery can end the open transaction. */
+    @Test
+    void allNodesLosePowerDuringManySubtransactionsAndReturnAsAStandbyCluster() throws Exception {
+        try (ClusterHarness harness = cluster("demotion", 2, Map.of()).started()) {
+            DemoNode primary = harness.leader();
+            cutPowerDuringSubtransactions(harness);
+            assertThat(CtlProgram.viaDcs(
+                            primary, "", "edit-config", "--force", "-s", "standby_cluster={host: 127.0.0.1, port: 1}"))
+                    .matches(result -> result.exit() == 0);
+            harness.cluster().startAll();
+            harness.await("a standby leader", () -> SyncSteps.returnsStatus(harness, primary, "/standby-leader", 200));
+            for (DemoNode node : harness.nodes()) {
+                assertThat(harness.awaitValue(node, "SELECT sum(x) FROM t")).isEqualTo("40");
+            }
+        }
+    }
+
     private static void cutPowerDuringSubtransactions(ClusterHarness harness) throws Exception {
         DemoNode primary = harness.leader();
         DemoNode standby = harness.nodesExcept(primary).get(0);

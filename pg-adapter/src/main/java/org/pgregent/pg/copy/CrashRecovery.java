@@ -1,5 +1,9 @@
 package org.pgregent.pg.copy;
 
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.PostgresView;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.Optional;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -36,6 +40,8 @@ public final class CrashRecovery {
     private final PgConfigFiles files;
     private final ControlData controlData;
     private final MarkerFile ownCheckpoint;
+    private final MarkerFile primaryTimeline;
+    private final AtomicReference<String> recordedTimeline = new AtomicReference<>();
 
     public CrashRecovery(Programs programs, Path dataDir, Path stateDir, PgConfigFiles files, ControlData controlData) {
         this.programs = programs;
@@ -43,6 +49,7 @@ public final class CrashRecovery {
         this.files = files;
         this.controlData = controlData;
         this.ownCheckpoint = new MarkerFile(stateDir.resolve("own-checkpoint"), dataDir);
+        this.primaryTimeline = new MarkerFile(stateDir.resolve("primary-timeline"));
     }
 
     public void run(Deadline deadline) throws PostgresException, InterruptedException {
@@ -93,6 +100,30 @@ public final class CrashRecovery {
     public boolean endsWithOwnCheckpoint(Deadline deadline) throws PostgresException, InterruptedException {
         return ownCheckpoint.isSet()
                 && ownCheckpoint.has(controlData.read(deadline).checkpoint().toString());
+    }
+
+    /** Records the timeline on which the server runs as a primary, and deletes the record once it is a standby. */
+    public void recordRole(PostgresView view) {
+        Optional<String> timeline = view.isPrimary()
+                ? view.wal().timeline().map(Timeline::toString)
+                : view.role().map(standby -> "");
+        if (timeline.isEmpty() || timeline.get().equals(recordedTimeline.getAndSet(timeline.get()))) {
+            return;
+        }
+        try {
+            if (view.isPrimary()) {
+                primaryTimeline.write(timeline.get());
+            } else {
+                primaryTimeline.set(false);
+            }
+        } catch (PostgresException e) {
+            LOG.warn("Cannot record whether this node is a primary: {}", e.getMessage());
+        }
+    }
+
+    /** Whether this node last ran as the primary of this timeline. */
+    public boolean wasPrimaryOn(Timeline timeline) {
+        return primaryTimeline.has(timeline.toString());
     }
 
     /** Whether the data directory is a base backup, or the result of pg_rewind, that has not been started yet. */
