@@ -107,6 +107,9 @@ class LostDiskIT {
         awaitLog(ensemble, server, "run: touch ", 1);
         Matcher command = Pattern.compile("run: (touch \\S+)").matcher(ensemble.log(server));
         assertThat(command.find()).isTrue();
+        // The line can stem from a slow first start. The restarted server may not have recreated its directory yet.
+        Path directory = Path.of(command.group(1).split(" ")[1]).getParent();
+        Ensemble.await(directory + " exists", () -> Files.isDirectory(directory));
         assertThat(new ProcessBuilder(command.group(1).split(" ")).start().waitFor())
                 .isZero();
     }
