@@ -41,6 +41,8 @@ public final class ConfigApi {
                     + "|pg_hba.*|pg_ident.*",
             Pattern.CASE_INSENSITIVE);
 
+    private static final Pattern SLOTS = Pattern.compile("(permanent_(replication_)?)?slots\\.");
+
     private final Dcs dcs;
     private final Supplier<Duration> retryTimeout;
     private final ClusterLayout layout;
@@ -130,7 +132,9 @@ public final class ConfigApi {
                 // An output plug-in without a path can only be a library that an administrator has installed.
                 .filter(key ->
                         !(key.equals("plugin") && String.valueOf(after.get(key)).matches("[\\w-]+")))
-                .flatMap(key -> PRIVILEGED_KEYS.matcher(key.toString()).matches()
+                // The keys of the slots section are names that the user has chosen, such as "profile".
+                .flatMap(key -> !SLOTS.matcher(at).matches()
+                                && PRIVILEGED_KEYS.matcher(key.toString()).matches()
                         ? Stream.of(at + key)
                         : changedPrivilegedKey(map(before.get(key)), map(after.get(key)), at + key + ".").stream())
                 .findFirst();

@@ -190,7 +190,7 @@ class ConfigApiTest {
     @Test
     void anUnauthenticatedCallerMayNameAnInstalledOutputPluginButNoPath() throws Exception {
         store("{\"ttl\": 30}");
-        assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "pgoutput"))), false)
+        assertThat(api.patch(Map.of("slots", Map.of("profile", Map.of("plugin", "pgoutput"))), false)
                         .status())
                 .isEqualTo(200);
         assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "/tmp/x"))), false)
