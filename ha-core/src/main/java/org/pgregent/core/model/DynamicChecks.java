@@ -67,6 +67,21 @@ final class DynamicChecks {
                     "the logical slots %s need wal_level=logical. Run 'regentctl edit-config -p wal_level=logical', then restart all members."
                             .formatted(slots.logical().keySet()));
         }
+        Optional<Boolean> useSlots =
+                Conversions.bool(config.section("postgresql").getOrDefault("use_slots", true));
+        if (!slots.logical().isEmpty() && useSlots.equals(Optional.of(false))) {
+            warnings.add("the logical slots %s need postgresql.use_slots; they are neither created nor copied."
+                    .formatted(slots.logical().keySet()));
+        }
+        Object managed = config.document().get(FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS.name());
+        if (managed != null
+                && Conversions.bool(managed).orElse(false)
+                && (useSlots.equals(Optional.of(false))
+                        || mode == null
+                        || !Conversions.bool(mode).orElse(true))) {
+            warnings.add(
+                    "manage_synchronized_standby_slots has no effect without synchronous_mode and postgresql.use_slots.");
+        }
         Object ignored = config.document().get("ignore_slots");
         if (ignored != null && !isListOfMappings(ignored)) {
             warnings.add("ignore_slots must be a list of mappings; entries that are not mappings have no effect.");

@@ -284,4 +284,17 @@ class SettingsTest {
                         .warnings())
                 .isEmpty();
     }
+
+    @Test
+    void slotSettingsThatCannotTakeEffectAreNamed() {
+        Map<String, Object> slots = Map.of("e", Map.of("database", "app", "plugin", "pgoutput"));
+        assertThat(from(Map.of("slots", slots, "postgresql", Map.of("use_slots", false)))
+                        .warnings())
+                .anyMatch(warning -> warning.contains("[e] need postgresql.use_slots"));
+        assertThat(from(Map.of("manage_synchronized_standby_slots", true)).warnings())
+                .anyMatch(warning -> warning.contains("no effect without synchronous_mode"));
+        assertThat(from(Map.of("manage_synchronized_standby_slots", true, "synchronous_mode", "quorum"))
+                        .warnings())
+                .isEmpty();
+    }
 }

@@ -172,7 +172,6 @@ public final class SlotCopier {
         if (confirmed == null || state.length < RESTART_LSN_OFFSET + Long.BYTES) {
             throw new PostgresException("the leader is not a primary or does not have this slot");
         }
-        warnIfPluginIsNotAllowed(name, LocalSql.text(primary, "SELECT plugin" + ofSlot), deadline);
         awaitWal(Lsn.parse(confirmed), deadline.atMost(CATCH_UP_TIMEOUT));
         Path staged = emptyStagingDirectory(name);
         Lsn restart = restartLsn(state);
@@ -193,18 +192,6 @@ public final class SlotCopier {
         }
         AtomicFiles.write(staged.resolve(STATE), state, AtomicFiles.modeIn(dataDir));
         copies.add(Deadline.in(COPY_PERIOD));
-    }
-
-    /** Since the minor releases of August 2026, a server loads only the output plug-ins that it is told to trust. */
-    private void warnIfPluginIsNotAllowed(String name, String plugin, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        String allowed = local("SELECT current_setting('output_plugin_libraries', true)", deadline);
-        if (allowed != null && !List.of(allowed.split("[\\s,\"]+")).contains(plugin)) {
-            LOG.warn(
-                    "Logical slot '{}' cannot be read after a promotion of this node: add {} to output_plugin_libraries",
-                    name,
-                    plugin);
-        }
     }
 
     /** A slot that is ahead of this standby's WAL would skip changes if the standby were promoted. */

@@ -29,6 +29,11 @@ public final class Diagnostics {
                   WHERE name LIKE '%.ready'
                     AND current_setting('archive_mode') IN ('always', CASE WHEN NOT pg_is_in_recovery() THEN 'on' END)) ready""";
 
+    /** Since the minor releases of August 2026, a server loads only the output plug-ins that it is told to trust. */
+    private static final String UNTRUSTED_PLUGINS = """
+            SELECT string_agg(DISTINCT plugin, ', ') FROM pg_replication_slots
+            WHERE plugin <> ALL (regexp_split_to_array(current_setting('output_plugin_libraries', true), '[\\s,"]+'))""";
+
     /** @param archiveDelay the age of the oldest WAL file that waits to be archived */
     public record Server(
             String version,
@@ -36,7 +41,8 @@ public final class Diagnostics {
             boolean delaysReplay,
             boolean archiveFails,
             Duration archiveDelay,
-            boolean lowersSynchronousCommit) {}
+            boolean lowersSynchronousCommit,
+            Optional<String> untrustedPlugins) {}
 
     private final LocalSql sql;
 
@@ -47,6 +53,7 @@ public final class Diagnostics {
     public Server server(Duration timeout) throws PostgresException, InterruptedException {
         return sql.runLong("checking the server", Deadline.in(timeout), statement -> {
             boolean lowered = LocalSql.text(statement, WalSenders.LOWERED) != null;
+            Optional<String> plugins = Optional.ofNullable(LocalSql.text(statement, UNTRUSTED_PLUGINS));
             try (ResultSet row = statement.executeQuery(SERVER)) {
                 row.next();
                 return new Server(
@@ -55,7 +62,8 @@ public final class Diagnostics {
                         row.getBoolean(3),
                         row.getBoolean(4),
                         Duration.ofSeconds((long) row.getDouble(5)),
-                        lowered || row.getBoolean(6));
+                        lowered || row.getBoolean(6),
+                        plugins);
             }
         });
     }

@@ -96,6 +96,12 @@ public final class NodeChecks {
                 server.certificate().map(dataDir::resolve).ifPresent(certificates::add);
                 archive(name, server).ifPresent(findings::add);
                 replay(cycle.get(), server.delaysReplay()).ifPresent(findings::add);
+                server.untrustedPlugins()
+                        .ifPresent(plugins -> findings.add(warning(
+                                Check.SLOT,
+                                "Logical slots on %s cannot be read, because it does not trust their output plug-ins"
+                                        .formatted(name),
+                                "Add %s to output_plugin_libraries".formatted(plugins))));
                 if (server.lowersSynchronousCommit()) {
                     facts.add(Fact.LOWERS_SYNCHRONOUS_COMMIT);
                 }

@@ -41,12 +41,25 @@ class NodeChecksTest {
     void anArchiveCommandThatHangsIsReportedWithoutAFailure() {
         assertThat(NodeChecks.archive(
                         NAME,
-                        new Diagnostics.Server("17.4", Optional.empty(), false, false, Duration.ofMinutes(1), false)))
+                        new Diagnostics.Server(
+                                "17.4",
+                                Optional.empty(),
+                                false,
+                                false,
+                                Duration.ofMinutes(1),
+                                false,
+                                Optional.empty())))
                 .isEmpty();
         assertThat(NodeChecks.archive(
                                 NAME,
                                 new Diagnostics.Server(
-                                        "17.4", Optional.empty(), false, false, Duration.ofMinutes(6), false))
+                                        "17.4",
+                                        Optional.empty(),
+                                        false,
+                                        false,
+                                        Duration.ofMinutes(6),
+                                        false,
+                                        Optional.empty()))
                         .orElseThrow()
                         .problem())
                 .isEqualTo("WAL archiving on n1 is behind; the oldest file has waited for 360 s");
