@@ -1,16 +1,18 @@
 package org.pgregent.pg;
 
-import org.pgregent.core.model.StandbyCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
@@ -82,6 +84,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final TimelineCheck timelineCheck;
     private final Slots slots;
     private final SlotCopier slotCopier;
+    private final NodeName name;
     private final HistoryArchiver archiver;
     private final PgPromotion promotion;
     private final PgScripts scripts;
@@ -130,6 +133,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new BaseBackup(config, programs, dataDirectory, passwords, connections),
                 passwords);
         this.rewind = new PgRewind(config, dataDirectory, programs, files, passwords, connections);
+        this.name = config.name();
         this.crashRecovery = new CrashRecovery(
                 programs, config.dataDir(), config.directories().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
@@ -185,7 +189,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     public PostgresView observe(Duration timeout) {
         process.log().truncateIfLarge();
         PostgresView view = observer.observe(server.applied(), catchUpPending, Deadline.in(timeout));
-        crashRecovery.recordRole(view);
+        crashRecovery.recordRole(name, view);
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::markCompleted);
         }
@@ -437,7 +441,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private boolean mayWriteCheckpoint(PostgresSettings settings, Timeline timeline, Deadline deadline)
             throws PostgresException {
         Optional<StandbyCluster> standbyCluster = settings.replication().standbyCluster();
-        if (standbyCluster.isPresent() && !crashRecovery.wasPrimaryOn(timeline)) {
+        if (standbyCluster.isPresent() && !crashRecovery.wasPrimaryOn(name, timeline)) {
             return false;
         }
         Optional<Upstream> source = standbyCluster.flatMap(StandbyCluster::source);
@@ -446,7 +450,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         }
         files.beforeConnecting(settings);
         try {
-            return !timeline.isBefore(timelineCheck.identify(source.get(), deadline).timeline());
+            TimelineCheck.Identity found = timelineCheck.identify(source.get(), deadline);
+            return found.inRecovery() && !timeline.isBefore(found.timeline());
         } catch (PostgresException e) {
             LOG.info("Assuming that the source has not been promoted: {}", e.getMessage());
             return true;
@@ -507,7 +512,14 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public ServerStatus statusOf(Upstream other, Duration timeout) throws PostgresException {
         TimelineCheck.Identity found = timelineCheck.identify(other, Deadline.in(timeout));
-        return new ServerStatus(!found.inRecovery(), found.flushed());
+        return new ServerStatus(!found.inRecovery(), found.timeline(), found.flushed());
+    }
+
+    @Override
+    public boolean endsWithShutdownCheckpoint(Timeline timeline, Lsn end, Duration timeout)
+            throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(timeout);
+        return wal.endsWithShutdownCheckpoint(timeline, end, controlData.listing(deadline, Duration.ZERO), deadline);
     }
 
     @Override

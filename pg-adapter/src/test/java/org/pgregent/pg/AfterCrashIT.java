@@ -1,6 +1,5 @@
 package org.pgregent.pg;
 
-import org.pgregent.core.model.StandbyCluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.core.model.PostgresSettings.NONE;
@@ -26,6 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
@@ -117,14 +117,19 @@ class AfterCrashIT {
         assertThat(a.postgres.observe(LONG).isPrimary()).isTrue();
         crashWithOpenSubtransactions(70);
         Path marker = a.config.directories().stateDir().resolve("primary-timeline");
-        Path hidden = Files.move(marker, tempDir.resolve("hidden"));
+        String own = Files.readString(marker);
+        Files.writeString(marker, "other 1");
         a.postgres.recoverCrashIfNeeded(following(b), LONG);
-        assertThat(control(a).crashedAsPrimary()).as("a snapshot of another server is left as it is").isTrue();
+        assertThat(control(a).crashedAsPrimary())
+                .as("a snapshot of another server is left as it is")
+                .isTrue();
 
-        Files.move(hidden, marker);
+        Files.writeString(marker, own);
         b.postgres.promote(new Timeline(2), LONG);
         a.postgres.recoverCrashIfNeeded(following(b), LONG);
-        assertThat(control(a).crashedAsPrimary()).as("a promoted source makes recovery needless").isTrue();
+        assertThat(control(a).crashedAsPrimary())
+                .as("a promoted source makes recovery needless")
+                .isTrue();
 
         b.postgres.stop(StopMode.FAST, LONG);
         a.postgres.recoverCrashIfNeeded(following(b), LONG);
@@ -132,7 +137,8 @@ class AfterCrashIT {
     }
 
     private static PostgresSettings following(PgFixture source) {
-        StandbyCluster section = new StandbyCluster(Map.of("host", "127.0.0.1", "port", source.config.network().port()));
+        StandbyCluster section = new StandbyCluster(
+                Map.of("host", "127.0.0.1", "port", source.config.network().port()));
         return NONE.with(new PostgresSettings.Replication(Optional.of(section), false, false, false, false));
     }
 

@@ -56,6 +56,7 @@ public final class Agent implements AutoCloseable {
     private final Ports ports;
     private final Decider decider;
     private final StatusBoard board = new StatusBoard();
+    private final TransitionLog transitions = new TransitionLog();
     private final ConfigWarnings warnings = new ConfigWarnings();
     private final StallWarnings stalls = new StallWarnings();
     private final PendingRequests requests;
@@ -213,6 +214,7 @@ public final class Agent implements AutoCloseable {
         stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
         stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
                 .ifPresent(LOG::warn);
+        transitions.log(memory, cycle);
         memory = decision.memory();
         decision.poolerPlan(cluster).ifPresent(ports.clients()::apply);
         boolean done =

@@ -50,7 +50,7 @@ public record LeaderMemory(
                 || !s.cluster().reachable()
                         && brokenSince.isPresent()
                         && !s.postgres().runsAsPrimary();
-        boolean broken = leads && s.postgres().role().isEmpty() && !alive;
+        boolean broken = leads && s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader();
         boolean unresponsive = s.postgres().role().isEmpty() && !s.postgres().isStopped();
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),

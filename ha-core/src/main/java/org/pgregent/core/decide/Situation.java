@@ -3,6 +3,7 @@ package org.pgregent.core.decide;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.HistoryEntry;
@@ -28,6 +29,9 @@ import org.pgregent.core.model.WriteRight;
 
 /** The inputs of one HA cycle's decision, with the predicates and helper methods that the HA rules use. */
 public record Situation(ClusterView cluster, NodeView node, Settings settings, Now now, Memory memory) {
+
+    private static final Set<TaskKind> REPAIRS =
+            Set.of(TaskKind.REWIND, TaskKind.REMOVE_DATA, TaskKind.CLONE, TaskKind.REINITIALIZE);
 
     // --- Leadership ------------------------------------------------------------------------------------------------
 
@@ -289,6 +293,38 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     /** Whether this node of a standby cluster gets its WAL from outside the cluster, as no other member leads. */
     public boolean followsSource() {
         return inStandbyCluster() && !anotherLeads();
+    }
+
+    /** Whether the agent may rewind or replace this node's data if it has diverged. */
+    public boolean canRepairDivergence() {
+        return settings.usePgRewind()
+                        && postgres()
+                                .control()
+                                .map(PostgresView.Control::rewindable)
+                                .orElse(true)
+                || settings.removeDataOnDivergence();
+    }
+
+    /**
+     * Whether this standby leader is down in order to repair its divergence from the source. It keeps the leader key
+     * until an operator requests a failover: the other members have the same WAL, and each would stop or delete its data in turn. A
+     * former primary is different, because it may be the only node that has diverged.
+     */
+    public boolean repairsAsStandbyLeader() {
+        boolean repairing = memory.recovery()
+                        .verdict()
+                        .filter(verdict ->
+                                verdict.divergence() == TaskView.Divergence.DIVERGED && canRepairDivergence())
+                        .isPresent()
+                || node.task().filter(task -> REPAIRS.contains(task.kind())).isPresent();
+        return repairing
+                && dueRequest()
+                        .filter(request -> !request.value().isSwitchover())
+                        .isEmpty()
+                && iLead()
+                && source().isPresent()
+                && postgres().isStopped()
+                && postgres().control().filter(PostgresView.Control::wasPrimary).isEmpty();
     }
 
     /** Returns the server whose WAL history this node must share: the source of a standby cluster, or the leader. */

@@ -132,6 +132,13 @@ public record ClusterView(
                 .isPresent();
     }
 
+    /** Whether this timeline began at the source, after the last primary of this standby cluster had written /status. */
+    public boolean isLaterThanLastPrimary(Timeline timeline) {
+        return isStandbyCluster()
+                && !lastLeaderWasStandby()
+                && highestReservedTimeline().orElse(new Timeline(1)).isBefore(timeline);
+    }
+
     /** Returns the value that a standby leader writes to {@link StatusView#STANDBY_LEADER}. */
     public String standbyLeaderField() {
         return "after-timeline-" + recordedTimeline().map(Timeline::number).orElse(1L);

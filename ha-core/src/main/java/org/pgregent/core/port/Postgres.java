@@ -156,10 +156,14 @@ public interface Postgres {
     void fetchSlots(PostgresSettings settings, Upstream primary, List<String> names, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    record ServerStatus(boolean primary, Lsn position) {}
+    record ServerStatus(boolean primary, Timeline timeline, Lsn position) {}
 
     /** Queries another server over a replication connection. Thread-safe. */
     ServerStatus statusOf(Upstream other, Duration timeout) throws PostgresException;
+
+    /** Whether the local WAL, which ends at this position, ends with a primary's shutdown checkpoint. Thread-safe. */
+    boolean endsWithShutdownCheckpoint(Timeline timeline, Lsn end, Duration timeout)
+            throws PostgresException, InterruptedException;
 
     /** Sets the listener that is called promptly, on any thread, when any postmaster of this directory exits. */
     void onExit(Runnable listener);

@@ -98,7 +98,13 @@ public final class Eligibility {
     }
 
     public static long lag(Candidate candidate, ClusterView cluster) {
+        // A site that returns as a standby cluster is rewound, so its last primary's position is on a discarded
+        // timeline.
         return cluster.optime()
+                .filter(optime -> candidate
+                        .timeline()
+                        .filter(cluster::isLaterThanLastPrimary)
+                        .isEmpty())
                 .map(candidate.position().orElse(Lsn.ZERO)::behind)
                 .orElse(0L);
     }

@@ -115,6 +115,11 @@ final class Bootstrap {
         if (!s.cluster().reachable()) {
             return s.waitBecause("DCS is not accessible", SOON);
         }
+        if (s.repairsAsStandbyLeader()) {
+            return s.backingOff(TaskKind.CLONE)
+                    ? s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON)
+                    : cloneSource(s, "replacing the diverged data of the standby leader with a clone of the source");
+        }
         if (s.iLead()) {
             String why = "data dir empty and currently leader";
             return stopIfWritable(s, why)

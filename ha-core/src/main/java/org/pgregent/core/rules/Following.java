@@ -82,7 +82,7 @@ final class Following {
         }
         return s.start(
                 new Action.Follow(wanted),
-                (s.iLead() ? "promoted self to a standby leader by acquiring session lock; " : "")
+                (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
                         + "changing primary_conninfo: following "
                         + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s)
                         + s.lastFailure(TaskKind.FOLLOW));
@@ -143,9 +143,8 @@ final class Following {
         }
         Optional<RecoveryMemory.DivergenceResult> verdict = lastComparison(s);
         if (hasDiverged(s)) {
-            // Without a way to repair it, a stopped standby leader would only pass the same fate to the next member.
-            boolean repairable = s.settings().usePgRewind() || s.settings().removeDataOnDivergence();
-            return repairable || !s.followsSource() ? stopForRewind(s) : Optional.empty();
+            // A standby leader that cannot be repaired keeps serving its old data.
+            return s.canRepairDivergence() || !s.followsSource() ? stopForRewind(s) : Optional.empty();
         }
         if (s.paused() || isOnLeadersTimeline(s, s.postgres().wal().timeline())) {
             return Optional.empty();

@@ -110,6 +110,9 @@ final class Housekeeping {
         if (s.postgres().isPrimary()) {
             return s.paused() ? "continue to run as primary without lock" : "running as primary without the lock";
         }
+        if (s.inStandbyCluster() && s.anotherLeads() && s.leaderMember().isEmpty()) {
+            return "continue following the old known standby leader";
+        }
         if (s.postgres().isReplica() && s.anotherLeads()) {
             return Following.describeDuplicateTimeline(s)
                     .orElseGet(() -> "no action. I am (%s), a secondary, and following a %s (%s)"

@@ -40,7 +40,7 @@ final class RestartAsLeader {
         // PostgreSQL cannot start while pg_control is unreadable, so give up after ttl, not primary_start_timeout.
         boolean unreadable =
                 s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
-        boolean timedOut = limit.isZero() || down.compareTo(limit) > 0 || unreadable;
+        boolean timedOut = limit.isZero() && !s.repairsAsStandbyLeader() || down.compareTo(limit) > 0 || unreadable;
         if (!timedOut && !s.inStandbyCluster() && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
             return retryPromotion(s);
         }

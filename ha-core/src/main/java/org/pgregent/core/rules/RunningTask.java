@@ -36,6 +36,14 @@ final class RunningTask {
                     new Action.CancelTask(),
                     "another node is the leader: canceling crash recovery before it writes a checkpoint");
         }
+        if ((task.kind() == TaskKind.CLONE || task.kind() == TaskKind.REINITIALIZE)
+                && s.iLead()
+                && !s.inStandbyCluster()) {
+            return s.thenSleep(
+                    new Action.CancelTask(),
+                    "the standby cluster is being promoted: canceling the clone, so that a member with data can take over",
+                    s.memory());
+        }
         if (task.kind() == TaskKind.FETCH_SLOTS && (s.nobodyLeads() || s.iLead() && !s.inStandbyCluster())) {
             return s.thenSleep(
                     new Action.CancelTask(),

@@ -1,15 +1,16 @@
 package org.pgregent.core.sim;
 
-import org.pgregent.core.model.StandbyCluster;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.TaskView.Divergence;
@@ -411,6 +412,11 @@ final class SimPostgres extends SimPort implements Postgres {
     @Override
     public ServerStatus statusOf(Upstream other, Duration timeout) {
         throw new IllegalStateException("only the REST API queries other servers");
+    }
+
+    @Override
+    public boolean endsWithShutdownCheckpoint(Timeline timeline, Lsn end, Duration timeout) {
+        throw new IllegalStateException("only the REST API checks the source");
     }
 
     @Override

@@ -92,6 +92,7 @@ class LogicalSlotsIT {
                 awaitReadySlots(harness);
                 assertThat(page.run("regentctl explain")).contains("its logical slots are ready");
                 DemoNode primary = harness.leader();
+                assertThat(harness.logOf(primary)).contains("Logical slot events is safe to be used after a failover");
                 if (version >= 17) {
                     assertThat(harness.awaitValue(primary, "SHOW synchronized_standby_slots"))
                             .matches("n\\d");
@@ -241,6 +242,24 @@ class LogicalSlotsIT {
             }
             assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
                     .isEqualTo(started);
+        }
+    }
+
+    @Test
+    void healthNamesAnOutputPluginThatTheServerDoesNotTrust() throws Exception {
+        try (ClusterHarness harness = ClusterHarness.create("logical-plugin", 1, ClusterHarness.LONG_TTL)
+                .withPostgres(PostgresVersionsIT.binDirOrSkip(18))
+                .withDynamic("postgresql", LOGICAL)
+                .withDynamic("slots", EVENTS)
+                .started()) {
+            DemoNode node = harness.leader();
+            awaitSlot(harness, node, "events");
+            assertThat(CtlProgram.viaDcs(node, "", "health").stdout()).doesNotContain("output_plugin_libraries");
+            harness.execute(node, "ALTER SYSTEM SET output_plugin_libraries = pgoutput");
+            harness.execute(node, "SELECT pg_reload_conf()");
+            harness.await("the finding", () -> CtlProgram.viaDcs(node, "", "health")
+                    .stdout()
+                    .contains("Add test_decoding to output_plugin_libraries"));
         }
     }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -144,9 +146,18 @@ class TwoSitesIT {
         assertThat(harness.awaitValue(second, "SELECT to_regclass('lost') IS NULL"))
                 .isEqualTo("t");
 
+        // The lost site publishes a position that the new primary does not reach while the site returns.
+        for (DemoNode node : west) {
+            harness.terminate(node);
+        }
+        DemoNode lost = awaitSite(east, "/primary");
+        harness.execute(lost, "CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 60000)");
+        harness.awaitWritesOn(lost, System.nanoTime() + ClusterHarness.LEASE_EXPIRY_NANOS / 2);
         for (DemoNode node : east) {
             harness.killAgentAndPostgres(node);
         }
+        start(west);
+        awaitSite(west, "/standby-leader");
         assertThat(page.run("west.yml promote-cluster", "y\n")).contains("cannot be reached");
         awaitSite(west, "/primary");
         harness.await(
@@ -158,6 +169,120 @@ class TwoSitesIT {
         awaitReplication(west, east);
         east.forEach(
                 node -> assertThat(harness.writer(node).firstAfter(returned)).isEmpty());
+    }
+
+    @Test
+    void theCheckBeforeAPromotionNoticesALivePrimaryAndMissingWal() throws Exception {
+        startEast("sites-check", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        start(west);
+        DemoNode leader = awaitReplication(east, west);
+        DemoNode primary = awaitSite(east, "/primary");
+        String section = Json.spaced(ClusterHarness.section(harness.getJson(leader, "/config"), "standby_cluster"));
+
+        int standbyPort = other(east, primary).postgresPort();
+        edit(leader, "-s", "standby_cluster={host: 127.0.0.1, port: %d}".formatted(standbyPort));
+        harness.awaitValue(leader, "SELECT 1 FROM pg_stat_wal_receiver WHERE sender_port = " + standbyPort);
+        harness.nodes().forEach(node -> harness.writer(node).close());
+        awaitWarning(leader, "has not received its primary's shutdown checkpoint");
+
+        edit(leader, "-s", "standby_cluster=" + section);
+        harness.awaitValue(leader, "SELECT 1 FROM pg_stat_wal_receiver WHERE sender_port = " + primary.postgresPort());
+        for (DemoNode node : west) {
+            harness.terminate(node);
+        }
+        harness.execute(primary, "CREATE TABLE missed ()");
+        page.run("east.yml demote-cluster");
+        start(west);
+        leader = awaitSite(west, "/standby-leader");
+        awaitWarning(leader, "bytes of WAL that this cluster has not received");
+
+        page.with(
+                        "host=east1 -s standby_cluster.port=5432",
+                        "host=127.0.0.1 -s standby_cluster.port=" + primary.postgresPort())
+                .run("primary_slot_name=null");
+        harness.awaitValue(leader, "SELECT count(*) FROM missed");
+        assertThat(page.run("west.yml promote-cluster", "y\n")).doesNotContain("Warning");
+    }
+
+    private void awaitWarning(DemoNode standbyLeader, String text) throws Exception {
+        harness.await("the warning '" + text + "'", () -> CtlProgram.viaDcs(standbyLeader, "n\n", "promote-cluster")
+                .stderr()
+                .contains(text));
+    }
+
+    /** If the other member led, it would stop or delete its data too, and the site would have nothing to promote. */
+    @Test
+    void aDivergedStandbyLeaderKeepsTheKeyWhileItsRewindFailsAndWhileItIsCloned() throws Exception {
+        startEast("sites-repair", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        editWest(dynamic -> {
+            dynamic.put("primary_start_timeout", 1);
+            ClusterHarness.section(dynamic, "postgresql").put("rewind", List.of("no-such-option"));
+        });
+        start(west);
+        DemoNode leader = awaitReplication(east, west);
+        DemoNode standby = other(west, leader);
+
+        failOverWithLoss(standby);
+        harness.awaitInLog(leader, "attempt 3 failed");
+        assertThat(harness.query(standby, "SELECT count(*) FROM lost")).contains("0");
+
+        edit(standby, "-s", "postgresql.remove_data_directory_on_rewind_failure=true");
+        assertThat(awaitReplication(east, west)).isEqualTo(leader);
+        assertThat(harness.logOf(standby)).doesNotContain("promoted self");
+    }
+
+    @Test
+    void theSectionsSettingsAndTheCallbacksFollowTheStandbyLeader() throws Exception {
+        startEast("sites-scripts", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        Path files = awaitSite(east, "/primary").directory();
+        Path clone = script(
+                files.resolve("clone"),
+                "touch $0.used; exec %s/pg_basebackup -c fast -D \"${3#*=}\" -d \"${4#*=}\""
+                        .formatted(TestedPostgres.binDir()));
+        String callback =
+                script(files.resolve("callback"), "echo \"$*\" >>$0.log").toString();
+        editWest(dynamic -> {
+            ClusterHarness.section(dynamic, "standby_cluster")
+                    .putAll(Map.of(
+                            "create_replica_methods", List.of("own"),
+                            "archive_cleanup_command", "true",
+                            "recovery_min_apply_delay", "10ms"));
+            ClusterHarness.section(dynamic, "postgresql")
+                    .putAll(Map.of(
+                            "own", Map.of("command", clone.toString()),
+                            "callbacks", Map.of("on_start", callback, "on_role_change", callback)));
+        });
+        start(west);
+        DemoNode first = awaitReplication(east, west);
+        DemoNode second = other(west, first);
+        assertThat(files.resolve("clone.used")).exists();
+        awaitSettings(first, second);
+
+        SwitchoverIT.requestHandover(harness, first, "/switchover", SwitchoverIT.switchoverBody(first, second));
+        awaitSettings(second, first);
+        assertThat(harness.logOf(second)).contains("promoted self to a standby leader by acquiring session lock");
+        page.run("west.yml promote-cluster", "y\n");
+        Path log = files.resolve("callback.log");
+        harness.await("the promotion's callback", () -> Files.readString(log).contains("on_role_change primary"));
+        assertThat(Files.readAllLines(log))
+                .containsExactlyInAnyOrder(
+                        "on_start standby_leader west",
+                        "on_start replica west",
+                        "on_role_change replica west",
+                        "on_role_change standby_leader west",
+                        "on_role_change primary west");
+    }
+
+    private static Path script(Path file, String commands) throws IOException {
+        Files.writeString(file, "#!/bin/sh\n" + commands + "\n");
+        return Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwxr-xr-x"));
+    }
+
+    private void awaitSettings(DemoNode leader, DemoNode standby) throws Exception {
+        String query = "SELECT 1 WHERE current_setting('archive_cleanup_command') = 'true'"
+                + " AND current_setting('recovery_min_apply_delay') = '%s'";
+        harness.awaitValue(leader, query.formatted("10ms"));
+        harness.awaitValue(standby, query.formatted("0"));
     }
 
     @Test

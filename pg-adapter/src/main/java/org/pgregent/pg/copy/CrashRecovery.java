@@ -1,9 +1,5 @@
 package org.pgregent.pg.copy;
 
-import org.pgregent.core.model.Timeline;
-import org.pgregent.core.model.PostgresView;
-import java.util.concurrent.atomic.AtomicReference;
-import java.util.Optional;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -11,10 +7,15 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -103,9 +104,9 @@ public final class CrashRecovery {
     }
 
     /** Records the timeline on which the server runs as a primary, and deletes the record once it is a standby. */
-    public void recordRole(PostgresView view) {
+    public void recordRole(NodeName node, PostgresView view) {
         Optional<String> timeline = view.isPrimary()
-                ? view.wal().timeline().map(Timeline::toString)
+                ? view.wal().timeline().map(own -> node + " " + own)
                 : view.role().map(standby -> "");
         if (timeline.isEmpty() || timeline.get().equals(recordedTimeline.getAndSet(timeline.get()))) {
             return;
@@ -121,9 +122,9 @@ public final class CrashRecovery {
         }
     }
 
-    /** Whether this node last ran as the primary of this timeline. */
-    public boolean wasPrimaryOn(Timeline timeline) {
-        return primaryTimeline.has(timeline.toString());
+    /** Whether the node last ran as the primary of this timeline. A snapshot may contain another node's record. */
+    public boolean wasPrimaryOn(NodeName node, Timeline timeline) {
+        return primaryTimeline.has(node + " " + timeline);
     }
 
     /** Whether the data directory is a base backup, or the result of pg_rewind, that has not been started yet. */

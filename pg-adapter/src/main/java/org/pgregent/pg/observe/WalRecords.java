@@ -39,6 +39,9 @@ public final class WalRecords {
     private static final int ALIGNMENT = 8;
     private static final int FIRST_RECORDS = 4;
 
+    /** The maximum size of a checkpoint record, including page and segment headers. */
+    private static final int LAST_RECORD_MAX = 192;
+
     /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
@@ -75,6 +78,22 @@ public final class WalRecords {
             throws PostgresException, InterruptedException {
         return dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
                 .isSuccess();
+    }
+
+    /** Whether the last record of the WAL, which ends at this position, is a shutdown checkpoint. */
+    public boolean endsWithShutdownCheckpoint(
+            Timeline timeline, Lsn end, ControlData.Listing control, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        // Stay within the segment: after a WAL switch, the previous one ends with padding, which pg_waldump rejects.
+        long back = Math.min(LAST_RECORD_MAX, end.bytes() % control.number("Bytes per WAL segment"));
+        AtomicBoolean found = new AtomicBoolean();
+        Consumer<String> reader = line -> {
+            if (line.startsWith("rmgr:")) {
+                found.set(line.contains("CHECKPOINT_SHUTDOWN"));
+            }
+        };
+        dump(timeline, new Lsn(end.bytes() - back), control, List.of(), reader, deadline);
+        return found.get();
     }
 
     /** Returns the WAL bytes in this range, truncated at the end of the first segment. */

@@ -12,7 +12,9 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.StandbyCluster;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
@@ -26,6 +28,8 @@ import org.pgregent.launcher.rest.metrics.MetricsText;
 import org.pgregent.launcher.rest.metrics.PatroniMetrics;
 import org.pgregent.launcher.rest.metrics.RegentMetrics;
 import org.pgregent.launcher.rest.status.NodeStatus;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Serves the pgregent-specific endpoints under {@code /regent}, and the metrics. Thread-safe. */
 final class RegentApi {
@@ -36,6 +40,8 @@ final class RegentApi {
 
     /** Any host may subscribe, so this is well below the server's connection limit, which health checks share. */
     static final int TOPOLOGY_LISTENERS_MAX = 300;
+
+    private static final Logger LOG = LoggerFactory.getLogger(RegentApi.class);
 
     private static final Duration SOURCE_TIMEOUT = Duration.ofSeconds(3);
 
@@ -141,21 +147,30 @@ final class RegentApi {
                         Postgres.ServerStatus server = postgres.statusOf(
                                 new Upstream(source.name(), address.host(), address.port(), source.database()),
                                 SOURCE_TIMEOUT);
+                        PostgresView.Wal own = status.get().postgres().wal();
+                        Lsn position = own.position().orElse(Lsn.ZERO);
+                        Timeline timeline = own.timeline().orElse(server.timeline());
                         json.put("accepts_writes", server.primary());
-                        json.put(
-                                "bytes_not_received",
-                                status.get()
-                                        .postgres()
-                                        .wal()
-                                        .position()
-                                        .orElse(Lsn.ZERO)
-                                        .behind(server.position()));
+                        json.put("on_later_timeline", timeline.isBefore(server.timeline()));
+                        json.put("bytes_not_received", position.behind(server.position()));
+                        json.put("shutdown_received", !server.primary() && endsWithShutdown(timeline, position));
                     } catch (PostgresException e) {
                         json.put("error", String.valueOf(e.getMessage()));
                     }
                     return json;
                 }))
                 .toList();
+    }
+
+    private boolean endsWithShutdown(Timeline timeline, Lsn position) {
+        try {
+            return postgres.endsWithShutdownCheckpoint(timeline, position, SOURCE_TIMEOUT);
+        } catch (PostgresException e) {
+            LOG.warn("Cannot check whether the local WAL ends with a shutdown checkpoint: {}", e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return false;
     }
 
     String metrics(NodeStatus status) {

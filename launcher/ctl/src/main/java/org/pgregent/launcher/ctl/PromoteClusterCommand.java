@@ -75,10 +75,20 @@ final class PromoteClusterCommand extends StandbyClusterCommand {
             return Optional.of(source + " still accepts writes. After the promotion there would be two primaries."
                     + " Run demote-cluster at the other site first.");
         }
-        return server.get("bytes_not_received") instanceof Number bytes && bytes.longValue() > 0
-                ? Optional.of(source + " has " + bytes
-                        + " bytes of WAL that this cluster has not received. A promotion now would lose them."
-                        + " If they do not arrive, set standby_cluster.host and port to this server alone.")
+        String remedy = " If it does not arrive, set standby_cluster.host and port to this server alone,"
+                + " and remove standby_cluster.primary_slot_name.";
+        if (Boolean.TRUE.equals(server.get("on_later_timeline"))) {
+            return Optional.of(source + " is on a later timeline than this cluster. A promotion now would lose the WAL"
+                    + " of that timeline." + remedy);
+        }
+        if (server.get("bytes_not_received") instanceof Number bytes && bytes.longValue() > 0) {
+            return Optional.of(source + " has " + bytes
+                    + " bytes of WAL that this cluster has not received. A promotion now would lose that WAL."
+                    + remedy);
+        }
+        return Boolean.FALSE.equals(server.get("shutdown_received"))
+                ? Optional.of(source + " is a standby, and this cluster has not received its primary's shutdown"
+                        + " checkpoint. That primary may still accept writes, or have more WAL. Check the other site.")
                 : Optional.empty();
     }
 }
