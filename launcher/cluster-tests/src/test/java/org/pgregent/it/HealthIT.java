@@ -194,6 +194,22 @@ class HealthIT {
     }
 
     @Test
+    void reportsAStandbyWhoseWalReceiverHangs() throws Exception {
+        long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
+        ClusterHarness.signal("STOP", receiver);
+        try {
+            // The primary would do this itself after wal_sender_timeout.
+            harness.execute(
+                    primary,
+                    "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE application_name = '%s'"
+                            .formatted(standby.name()));
+            awaitReport(other, standby.name() + " does not stream WAL: it has no connection to " + primary.name());
+        } finally {
+            ClusterHarness.signal("CONT", receiver);
+        }
+    }
+
+    @Test
     void reportsChangedPasswords() throws Exception {
         try (Connection open = harness.login(primary);
                 Statement statement = open.createStatement()) {

@@ -90,6 +90,7 @@ public final class NodeChecks {
                 "Check its disk and the network")));
         if (running.isPresent()) {
             findings.addAll(slots(name, running.get()));
+            findings.addAll(disconnected(cycle.get()));
             try {
                 Diagnostics.Server server = diagnostics.server(TIMEOUT);
                 version = Optional.of(server.version());
@@ -228,6 +229,25 @@ public final class NodeChecks {
             }
         }
         return lagging;
+    }
+
+    /** A standby whose WAL receiver hangs still reports that it streams, after the leader has closed the connection. */
+    private List<Finding> disconnected(Cycle cycle) {
+        PostgresView postgres = cycle.node().postgres();
+        return cycle.cluster().members().stream()
+                .filter(member -> cycle.cluster().isLeader(name)
+                        && postgres.probe() == PostgresView.Probe.ANSWERED
+                        && !member.name().equals(name)
+                        && member.tags().replicateFrom().isEmpty()
+                        && member.replicationState().equals(Optional.of("streaming"))
+                        && postgres.replicas().stream().noneMatch(standby -> standby.applicationName()
+                                .equals(member.name().value())))
+                .map(member -> warning(
+                        Check.REPLICATION,
+                        "%s does not stream WAL: it has no connection to %s".formatted(member.name(), name),
+                        "Check its WAL receiver and the network, or run 'regentctl restart CLUSTER %s'"
+                                .formatted(member.name())))
+                .toList();
     }
 
     private static long lagLimit(Cycle cycle) {
