@@ -73,8 +73,8 @@ class SetupInContainersIT {
         on("n1", "systemctl start pgregent").exitsWith(1);
 
         long began = System.nanoTime();
-        SetupProcess init = on("n1", "regent init --nodes 3 --yes");
-        SetupProcess second = on("n2", "regent join --yes " + init.token());
+        SetupProcess init = on("n1", "regent init --nodes 3");
+        SetupProcess second = on("n2", "regent join " + init.token());
         SetupProcess third = on("n3", "regent join --yes " + init.token());
         System.out.println(init.succeeds());
         on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"")
@@ -92,10 +92,9 @@ class SetupInContainersIT {
         CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> write(url, password));
         awaitMoreRows();
 
-        // The loss of the ZooKeeper leader delays the primary's lease renewal. Only the ZooKeeper leader listens on
-        // port 2888 (0B48).
+        // The loss of the ZooKeeper leader delays the primary's lease renewal.
         String first = primaryStart(url, password);
-        String standby = on("n2", "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*") ? "n2" : "n3";
+        String standby = leadsZooKeeper("n2") ? "n2" : "n3";
         longestWait.set(0);
         docker("network", "disconnect", network, network + standby).succeeds();
         SetupProcess.await(standby + " to be absent", () -> health("n1").contains(standby + " is absent"));
@@ -107,6 +106,7 @@ class SetupInContainersIT {
         assertThat(primaryStart(url, password)).isEqualTo(first);
 
         // A machine that loses power closes no connection.
+        System.out.println("MEASURED the primary's machine has the ZooKeeper leader: " + leadsZooKeeper("n1"));
         longestWait.set(0);
         docker("network", "disconnect", network, network + "n1").succeeds();
         docker("kill", network + "n1").succeeds();
@@ -130,12 +130,21 @@ class SetupInContainersIT {
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
 
+        on("n2", "regentctl pause --wait").succeeds();
         for (String name : List.of("n2", "n3", "n4")) {
-            assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("systemctl restart pgregent");
-            on(name, "systemctl restart pgregent").succeeds();
-            awaitTwoSynchronousStandbys(name);
+            String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
+            assertThat(on(name, "dpkg -i /pgregent.deb").succeeds())
+                    .contains("pause --wait", "systemctl restart pgregent");
+            assertThat(on(name, "systemctl restart pgregent && systemctl show -p MainPID pgregent")
+                            .succeeds())
+                    .isNotEqualTo(agent);
+            SetupProcess.await("only the pause to be reported", () -> health(name)
+                    .matches("If the primary .*\\s+WARNING: The cluster is paused.*\\s*"));
         }
+        on("n2", "regentctl resume --wait").succeeds();
+        awaitTwoSynchronousStandbys("n2");
         awaitMoreRows();
+        assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println(
                 "MEASURED client errors while the package was upgraded and the agents were restarted: " + errors.get());
         finished = true;
@@ -148,6 +157,11 @@ class SetupInContainersIT {
             }
         }
         assertThat(acknowledged).allMatch(stored::contains);
+    }
+
+    /** Only the ZooKeeper leader listens on port 2888 (0B48). */
+    private boolean leadsZooKeeper(String machine) throws Exception {
+        return on(machine, "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*");
     }
 
     private String health(String machine) throws Exception {

@@ -21,12 +21,18 @@ class UpgradingGuideIT {
     void theAgentsAndTheServersAreRestartedInTurn() throws Exception {
         DocPage page = cluster.page("upgrading.md");
         cluster.node(1).sql("CREATE TABLE kept AS SELECT 1");
+        String started = cluster.node(1).sql("SELECT pg_postmaster_start_time()");
+        cluster.node(1).run(page.block("pause main"));
         for (int number : new int[] {3, 2, 1}) {
-            cluster.node(1).await(page.block("health"), "no commit is lost");
             cluster.node(number).run(page.block("systemctl restart"));
-            cluster.primary();
+            cluster.node(number)
+                    .await(
+                            page.block("health").strip() + " || true",
+                            "now[^\n]*\nWARNING: The cluster is paused[^\n]*\n$");
         }
+        cluster.node(1).run(page.block("resume main"));
         Machine primary = cluster.primary();
+        assertThat(primary.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
         primary.await(page.block("health"), "no commit is lost");
         String before = primary.sql("SELECT now()");
         assertThat(primary.run(page.block("--rolling"))).contains("PostgreSQL 15.");
@@ -76,7 +82,7 @@ class UpgradingGuideIT {
         n2.run(page.block("ha.unusable"));
         cluster.onAll(page.block("systemctl start"));
         n2.await("regentctl list", "n1 .*n2 .*n3 ");
-        n2.run(page.block("resume"));
+        n2.run(page.block("resume\n"));
         Machine primary = cluster.primary();
         GuideCluster.printTime("the way back, up to two standbys", began);
         cluster.onAll("regent refresh");
