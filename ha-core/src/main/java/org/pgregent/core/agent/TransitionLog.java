@@ -37,6 +37,7 @@ final class TransitionLog {
         long ttl = cycle.settings().memberSlotsTtl().toSeconds();
         before.leader().slotsSeen().keySet().stream()
                 .filter(slot -> !after.leader().slotsSeen().containsKey(slot))
+                .filter(cycle.cluster().absentMembers()::contains)
                 .forEach(slot -> LOG.info(
                         "Replication slot '{}' for absent cluster member is expired after {} sec.", slot, ttl));
         Map<String, List<NodeName>> shared = cycle.cluster().members().stream()

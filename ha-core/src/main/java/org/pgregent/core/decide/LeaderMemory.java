@@ -72,6 +72,12 @@ public record LeaderMemory(
                     .status()
                     .ifPresent(status -> status.value().retainSlots().forEach(slot -> seen.put(slot, now)));
         }
+        // 'regentctl remove-node' deletes a name from retain_slots. A list without this node was not written by it.
+        s.cluster()
+                .status()
+                .map(status -> status.value().retainSlots())
+                .filter(retained -> retained.contains(s.me().slotName()))
+                .ifPresent(retained -> seen.keySet().retainAll(retained));
         for (MemberView member : s.cluster().members()) {
             if (!member.tags().noStream()) {
                 seen.put(member.name().slotName(), now);

@@ -3,8 +3,12 @@ package org.pgregent.launcher.ctl;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
+import java.util.Set;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.DcsCluster;
 import org.pgregent.launcher.ctl.client.Member;
 import org.pgregent.launcher.ctl.client.QuorumAdmin;
 import org.pgregent.launcher.ctl.client.ServerList;
@@ -22,6 +26,8 @@ import picocli.CommandLine.Parameters;
         },
         footer = {"", "  n3$ sudo systemctl disable --now pgregent", "  n1$ sudo regentctl remove-node n3"})
 final class RemoveNodeCommand extends CtlCommand {
+
+    private static final Set<String> RUNNING = Set.of("running", "streaming", "in archive recovery");
 
     @Parameters(paramLabel = "NODE", description = "The name of the node or witness.")
     private String name;
@@ -43,14 +49,41 @@ final class RemoveNodeCommand extends CtlCommand {
         if (connector().config().text("name").equals(Optional.of(name))) {
             throw new CtlException(name + " is this node: run the command on a node that remains");
         }
-        ClusterState state = cluster(Optional.empty()).state();
+        Cluster cluster = cluster(Optional.empty());
+        requireDispensable(cluster.state());
+        ServerList next = servers.without(server);
+        terminal().println("The nodes " + next.names() + " remain. " + next.tolerance());
+        if (!force && !terminal().confirm("Remove " + name + " (" + server.host() + ")?")) {
+            throw new CtlException.Aborted();
+        }
+        // The question may have waited for long.
+        requireDispensable(cluster.state());
+        quorum.change(next);
+        try {
+            if (cluster instanceof DcsCluster keys) {
+                keys.releaseSlotOf(new NodeName(name));
+            }
+        } catch (CtlException e) {
+            terminal()
+                    .printError(
+                            "Warning: its replication slot stays until member_slots_ttl has passed: " + e.getMessage());
+        }
+        terminal().println(name + " is removed. Its machine still has its data and the cluster's secrets: erase it.");
+        terminal().println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
+        return 0;
+    }
+
+    private void requireDispensable(ClusterState state) throws CtlException {
         if (state.paused()) {
             throw new CtlException("the cluster is paused, so PostgreSQL on " + name
                     + " keeps running without its agent:" + " stop it there, then run 'regentctl resume'");
         }
-        if (state.leader().isEmpty()) {
+        if (state.leader()
+                .flatMap(leader -> leader.text("state"))
+                .filter(RUNNING::contains)
+                .isEmpty()) {
             throw new CtlException(
-                    "the cluster has no leader, so " + name + " may have the only copy of the latest commits:"
+                    "the cluster has no running leader, so " + name + " may have the only copy of the latest commits:"
                             + " start it, or accept their loss with 'regentctl failover'");
         }
         Optional<Member> running = state.member(name);
@@ -60,14 +93,5 @@ final class RemoveNodeCommand extends CtlCommand {
                     + "run 'systemctl disable --now pgregent' on " + name
                     + ", and wait until 'regentctl list' omits it");
         }
-        ServerList next = servers.without(server);
-        terminal().println("The nodes " + next.names() + " remain. " + next.tolerance());
-        if (!force && !terminal().confirm("Remove " + name + " (" + server.host() + ")?")) {
-            throw new CtlException.Aborted();
-        }
-        quorum.change(next);
-        terminal().println(name + " is removed. Its machine still has its data and the cluster's secrets: erase it.");
-        terminal().println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
-        return 0;
     }
 }

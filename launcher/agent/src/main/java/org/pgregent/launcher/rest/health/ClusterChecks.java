@@ -77,7 +77,7 @@ final class ClusterChecks {
                                         Check.ABSENT_MEMBER,
                                         name
                                                 + " is absent: its machine or its agent is down, or it cannot reach the DCS",
-                                        "Start its agent, and read its log. If you have removed it, this warning ends after member_slots_ttl")));
+                                        "Start its agent, and read its log. If it is gone for good, run 'regentctl remove-node', or wait for member_slots_ttl")));
         cluster.members().forEach(member -> replication(member).ifPresent(findings::add));
         if (settings.sync().isOn()
                 && cluster.leader().isPresent()
