@@ -12,11 +12,11 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.pgregent.core.model.NumberKey;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.ConfigException;
@@ -47,6 +47,14 @@ final class GeneratedConfig {
             "primary_slot_name",
             "promote_trigger_file",
             "synchronous_standby_names");
+
+    /** The files add custom parameters, and those that this session overrides, such as DateStyle and TimeZone. */
+    private static final String SETTINGS = """
+            SELECT DISTINCT ON (1) lower(name), setting FROM (
+                SELECT name, current_setting(name) AS setting, NULL::int AS seqno FROM pg_settings WHERE context <> 'internal'
+                AND source IN ('configuration file', 'command line', 'environment variable')
+                UNION ALL SELECT name, setting, seqno FROM pg_file_settings WHERE applied) AS found
+            ORDER BY 1, seqno DESC NULLS FIRST""";
 
     private final Connection server;
     private final String password;
@@ -109,11 +117,21 @@ final class GeneratedConfig {
         return document;
     }
 
+    /** Converts listen_addresses to postgresql.listen, which has the port after the last address and * only alone. */
+    private static String listen(String addresses, int port) {
+        List<String> hosts = List.of(addresses.replace(" ", "").split(","));
+        int last = hosts.size() - 1;
+        return hosts.contains("*")
+                ? "*:" + port
+                : hosts.subList(0, last).stream().map(host -> host + ",").collect(Collectors.joining())
+                        + new HostPort(hosts.get(last), port);
+    }
+
     private Map<String, Object> postgresql(String data, Map<String, Object> parameters) throws SQLException {
         Map<String, Object> section = new LinkedHashMap<>();
         // An empty listen_addresses means Unix sockets only. Use this host's address then, so other nodes can connect.
         String listen = setting("listen_addresses");
-        section.put("listen", (listen.isEmpty() ? address : listen) + ":" + setting("port"));
+        section.put("listen", listen(listen.isEmpty() ? address : listen, Integer.parseInt(setting("port"))));
         section.put("connect_address", address + ":" + setting("port"));
         section.put("data_dir", data);
         String conf = setting("config_file");
@@ -161,13 +179,10 @@ final class GeneratedConfig {
 
     private Map<String, String> settings() throws SQLException {
         Map<String, String> settings = new LinkedHashMap<>();
-        try (PreparedStatement query = server.prepareStatement(
-                        "SELECT name, current_setting(name) FROM pg_settings WHERE context <> 'internal'"
-                                + " AND source IN ('configuration file', 'command line', 'environment variable')"
-                                + " ORDER BY name");
+        try (PreparedStatement query = server.prepareStatement(SETTINGS);
                 ResultSet rows = query.executeQuery()) {
             while (rows.next()) {
-                String name = rows.getString(1).toLowerCase(Locale.ROOT);
+                String name = rows.getString(1);
                 if (!OMITTED.contains(name)) {
                     settings.put(name, rows.getString(2));
                 }

@@ -141,6 +141,14 @@ class SetupIT {
                             "external_pid_file=" + base + "/main.pid",
                             "-o",
                             "work_mem=7MB",
+                            "-o",
+                            "datestyle=iso, dmy",
+                            "-o",
+                            "timezone=Europe/Berlin",
+                            "-o",
+                            "app.tenant=x",
+                            "-o",
+                            "listen_addresses=localhost,::1",
                             "--",
                             "--no-sync")
                     .succeeds();
@@ -219,6 +227,7 @@ class SetupIT {
                                 "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl AND sync_state = 'quorum'"))
                 .isEqualTo("2");
         assertThat(n1.sql("SHOW data_checksums")).isEqualTo("on");
+        assertThat(n1.ctl("show-config").succeeds()).contains("failsafe_mode: true", "use_pg_rewind: true");
         assertThat(n2.sql("SHOW max_slot_wal_keep_size")).endsWith("B");
         assertThat(Files.getPosixFilePermissions(n2.etc.resolve("ca.key")))
                 .isEqualTo(PosixFilePermissions.fromString("rw-------"));
@@ -250,8 +259,12 @@ class SetupIT {
             SetupProcess health = n1.ctl("health");
             health.process().waitFor();
             return health.text().contains("n2 or n4 takes over")
+                    && !health.text().contains("absent")
                     && !health.text().contains("DCS server");
         });
+
+        SetupProcess.await("n3's slot to be dropped", () -> !n2.sql("SELECT slot_name FROM pg_replication_slots")
+                .contains("n3"));
 
         // Two servers are a majority only if n3 was really removed and n4 really votes.
         n1.sql("CREATE TABLE kept AS SELECT 1");
@@ -284,6 +297,9 @@ class SetupIT {
         Path saved = Files.writeString(n1.base.resolve("main/patroni.dynamic.json"), "{}");
         assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains(saved.toString());
         Files.delete(saved);
+        n1.sql("CREATE UNLOGGED TABLE staging AS SELECT 1");
+        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains("unlogged tables public.staging");
+        n1.sql("ALTER TABLE staging SET LOGGED");
         n1.sql("ALTER SYSTEM SET synchronous_standby_names = 'dr1'");
         n1.sql("SELECT pg_reload_conf()");
         assertThat(n1.regent("", "init", "--adopt").exitsWith(1))
@@ -292,7 +308,7 @@ class SetupIT {
         n1.sql("SELECT pg_reload_conf()");
 
         SetupProcess init = n1.regent("", "init", "--adopt", "--yes");
-        SetupProcess standby = n2.join(init.token(), "--yes");
+        SetupProcess standby = n2.join(init.token());
         SetupProcess witness = n3.join(init.token(), "--witness");
         assertThat(init.succeeds()).contains("n1 primary", "n2 standby", "n3 witness", "loss of one machine");
         standby.succeeds();
@@ -300,6 +316,10 @@ class SetupIT {
 
         assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept"))
                 .isEqualTo("42|7MB");
+        assertThat(
+                        n1.sql(
+                                "SELECT to_char('01/02/2024'::date, 'Mon'), current_setting('TimeZone'), current_setting('app.tenant')"))
+                .isEqualTo("Feb|Europe/Berlin|x");
         assertThat(n2.sql("SHOW data_directory")).endsWith("/ha");
         assertThat(n1.sql("SELECT slot_name FROM pg_replication_slots")).contains("backup");
         assertThat(n1.home.resolve("debian/" + version() + "/main/start.conf"))
@@ -360,6 +380,24 @@ class SetupIT {
         }
     }
 
+    @Test
+    void anInterruptedInitChangesNothingAndAnExpiredTokenIsNamed() throws Exception {
+        Machine n1 = new Machine();
+        SetupProcess interrupted = n1.regent("", "init");
+        interrupted.token();
+        ClusterHarness.signal("INT", interrupted.process().pid());
+        interrupted.exitsWith(130);
+
+        SetupProcess expiring = n1.regent("", "init", "--expires", "1");
+        String token = expiring.token();
+        assertThat(expiring.exitsWith(1)).contains("expired");
+        assertThat(new Machine().join(token).exitsWith(1)).contains("expired");
+        for (Machine machine : machines) {
+            assertThat(machine.etc).isEmptyDirectory();
+            assertThat(machine.base).isEmptyDirectory();
+        }
+    }
+
     private static String changed(String token, int index) {
         return token.substring(0, index) + (token.charAt(index) == 'A' ? 'B' : 'A') + token.substring(index + 1);
     }
@@ -367,7 +405,7 @@ class SetupIT {
     @Test
     void generatedFilesAreValidAndStartANode() throws Exception {
         Machine n1 = new Machine();
-        Path out = root.resolve("out");
+        Path out = Files.createDirectory(root.resolve("out"));
         assertThat(n1.regent("", "init", "--out", out.toString(), "--node", "n1=" + n1.address)
                         .succeeds())
                 .contains("does not survive");

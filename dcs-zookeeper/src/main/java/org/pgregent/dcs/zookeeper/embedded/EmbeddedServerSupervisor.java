@@ -257,7 +257,8 @@ public final class EmbeddedServerSupervisor {
                 current.withData(),
                 current.unreachable().isEmpty()
                         ? "to continue with their data"
-                        : "start servers " + current.unreachable() + "; only if their data is permanently lost",
+                        : "start servers " + current.unreachable()
+                                + " or check that all have the same secret; only if their data is permanently lost",
                 files.voteOverrideFile());
     }
 

@@ -69,11 +69,16 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
     /** Runs statements as postgres. They are passed on standard input, because they may contain passwords. */
     private String sql(String statements) throws IOException, InterruptedException {
+        return sql("postgres", statements);
+    }
+
+    private String sql(String database, String statements) throws IOException, InterruptedException {
         AsUser.Result result = SetupCommand.postgres()
                 .run(
                         List.of(
                                 "env",
                                 "LC_ALL=C",
+                                "PGDATABASE=" + database,
                                 "psql",
                                 "--cluster",
                                 toString(),
@@ -81,8 +86,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                                 "-v",
                                 "ON_ERROR_STOP=1",
                                 "-v",
-                                "VERBOSITY=terse",
-                                "postgres"),
+                                "VERBOSITY=terse"),
                         // An operator or function that a user has created must not run as the superuser.
                         ("SET search_path = pg_catalog;\n" + statements).getBytes(StandardCharsets.UTF_8));
         if (result.code() != 0) {
@@ -101,6 +105,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
             throw new SetupException("the PostgreSQL server " + this + " is a standby: adopt its primary instead");
         }
         requireNoOverrides();
+        requireHarmlessRecovery();
         // Without a host, the connection could go to a socket in /tmp, where any user can create one.
         String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
         AsUser.Result result = SetupCommand.postgres()
@@ -152,7 +157,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         List<String> addresses = List.of(listen.split(","));
         if (!listen.isEmpty()) {
             boolean covered = addresses.stream().anyMatch(List.of("*", "0.0.0.0", node.address())::contains);
-            local.put("listen", (covered ? "" : node.address() + ",") + listen + ":" + port);
+            local.put("listen", (covered ? "" : node.address() + ",") + existing.get("listen"));
         }
         Optional.ofNullable(existing.get("config_dir")).ifPresent(directory -> local.put("config_dir", directory));
         return new Settings(local, shared);
@@ -175,6 +180,30 @@ record DebianServer(int version, String name, int port, boolean running, Path da
             throw new SetupException(
                     saved + " would override the generated settings. If no agent manages this server any more,"
                             + " move the file away");
+        }
+    }
+
+    /** The agent first starts the server as a standby, to elect it. That recovery must not damage the only copy. */
+    void requireHarmlessRecovery() throws IOException, InterruptedException {
+        String commands = sql("""
+                SELECT string_agg(name, ', ') FROM pg_settings
+                WHERE name IN ('restore_command', 'archive_cleanup_command', 'recovery_end_command') AND setting <> ''""");
+        if (!commands.isEmpty()) {
+            throw new SetupException(commands + " of " + this + " has no effect on a primary, but would run during the"
+                    + " adoption and on every standby: remove it and reload. If the standbys need it, add it afterwards"
+                    + " with 'regentctl edit-config'");
+        }
+        for (String database : sql("SELECT datname FROM pg_database WHERE datallowconn")
+                .lines()
+                .toList()) {
+            String unlogged = sql(database, """
+                    SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
+                    WHERE relpersistence = 'u' AND relkind = 'r' AND pg_relation_size(oid) > 0""");
+            if (!unlogged.isEmpty()) {
+                throw new SetupException("the adoption, like every failover, would empty the unlogged tables "
+                        + unlogged + " in the database " + database
+                        + ": run ALTER TABLE ... SET LOGGED, or TRUNCATE them");
+            }
         }
     }
 
@@ -228,7 +257,8 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                     + result.output().strip());
         }
         if (running) {
-            SetupCommand.execute("pg_ctlcluster", Integer.toString(version), name, "stop");
+            System.out.println("Stopping the PostgreSQL server " + this + ".");
+            SetupCommand.execute("setsid", "--wait", "pg_ctlcluster", Integer.toString(version), name, "stop");
         }
     }
 

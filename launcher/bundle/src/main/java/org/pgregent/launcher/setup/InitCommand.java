@@ -3,6 +3,7 @@ package org.pgregent.launcher.setup;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.util.ArrayList;
@@ -90,10 +91,13 @@ public final class InitCommand extends SetupCommand {
     @Override
     void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
         if (out.isPresent()
-                ? named.isEmpty() || adopt || count.isPresent()
+                ? named.isEmpty()
+                        || adopt
+                        || count.filter(given -> given != named.size() + witnesses.size())
+                                .isPresent()
                 : !named.isEmpty() || !witnesses.isEmpty()) {
             throw new SetupException(
-                    "--out needs --node and excludes --nodes and --adopt, and --node and --witness need --out: see 'regent init --help'");
+                    "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
         }
         if (out.isPresent()) {
             generate(out.get());
@@ -131,15 +135,26 @@ public final class InitCommand extends SetupCommand {
                 List<Node> nodes = new ArrayList<>(List.of(own));
                 nodes.addAll(invitation.gather(
                         machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
+                if (adopted.isPresent()) {
+                    // An unlogged table may have been filled while the other machines were awaited.
+                    adopted.get().requireHarmlessRecovery();
+                }
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
                 machine.install(
                         Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
+                    // The first quorum needs every machine, so the database keeps running until all others are up.
                     adopted.get().createRoles(settings);
+                    invitation.start();
+                    invitation.awaitAgents(
+                            "The database was not stopped. Repeat the commands on all machines; 'regent join' says what to remove first");
+                    machine.start(() -> {});
+                } else {
+                    machine.start(invitation::start);
+                    invitation.awaitAgents("The other nodes keep their configuration and wait for it");
                 }
-                machine.start(invitation::start);
                 invitation.awaitCluster(config(), servers, state -> nodes.stream()
                         .filter(node -> !node.witness())
                         .allMatch(node -> state.member(node.name())
@@ -210,9 +225,10 @@ public final class InitCommand extends SetupCommand {
             node.requireNewIn(Node.serversOf(nodes));
             nodes.add(node);
         }
-        if (Files.exists(directory)) {
+        String[] entries = directory.toFile().list();
+        if (Files.exists(directory) && (entries == null || entries.length > 0)) {
             throw new SetupException(
-                    directory + " exists and may hold the secrets of a cluster: specify a new directory");
+                    directory + " is not empty and may hold the secrets of a cluster: specify a new directory");
         }
         ClusterSettings settings = ClusterSettings.generate(scope, postgresVersion(), false);
         Authority ca = Authority.create(scope);
@@ -234,7 +250,7 @@ public final class InitCommand extends SetupCommand {
                 NodeFiles.create(own.resolve(file.getKey()), file.getValue());
             }
         }
-        Files.move(draft, directory);
+        Files.move(draft, directory, StandardCopyOption.ATOMIC_MOVE);
         System.out.println("""
                 Wrote the files of %s to %s. They contain the cluster's secrets.
                 %s

@@ -222,17 +222,21 @@ final class Invitation implements AutoCloseable {
         }
     }
 
-    /** Shows the members' states on all machines until the goal is reached, and then how to use the cluster. */
-    void awaitCluster(ClientConfig config, ServerList servers, Goal goal)
-            throws IOException, CtlException, InterruptedException {
+    /** Waits until the machines have started their agents. {@code outcome} tells the operator what a failure leaves. */
+    void awaitAgents(String outcome) throws SetupException {
         for (Guest guest : guests) {
             try {
                 guest.channel().receive(Channel.Ready.class);
             } catch (IOException e) {
-                throw new SetupException(guest.node().name() + " did not start its agent: " + Channel.describe(e)
-                        + ". The other nodes keep their configuration and wait for it");
+                throw new SetupException(
+                        guest.node().name() + " did not start its agent: " + Channel.describe(e) + ". " + outcome);
             }
         }
+    }
+
+    /** Shows the members' states on all machines until the goal is reached, and then how to use the cluster. */
+    void awaitCluster(ClientConfig config, ServerList servers, Goal goal)
+            throws IOException, CtlException, InterruptedException {
         String api = "https://" + config.text("restapi.connect_address").orElseThrow();
         Cluster cluster = new ClusterConnector(
                         config, Optional.of(api), new HttpMemberApi(config, false), config::connect)

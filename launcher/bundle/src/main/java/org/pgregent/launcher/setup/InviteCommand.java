@@ -68,6 +68,7 @@ public final class InviteCommand extends SetupCommand {
                     quorum.change(servers);
                 }
                 invitation.start();
+                invitation.awaitAgents("It is listed in the quorum: start its agent, or run 'regentctl remove-node'");
                 int id = servers.find(node.name()).orElseThrow().id();
                 invitation.awaitCluster(
                         config,

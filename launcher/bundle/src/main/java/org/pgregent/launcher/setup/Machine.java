@@ -182,8 +182,14 @@ final class Machine {
         if (debian.get().running() && !debian.get().isEmpty()) {
             throw new SetupException(server + " contains data: " + remedy);
         }
-        confirm("The new node replaces " + server + ", which is "
-                + (debian.get().running() ? "empty" : "stopped") + ". That server will be disabled; its files stay.");
+        String plan = "The new node replaces " + server + ", which is "
+                + (debian.get().running() ? "empty" : "stopped") + ". That server will be disabled; its files stay.";
+        if (debian.get().running() && System.console() == null) {
+            // Installing PostgreSQL creates this server, so a script needs no option to replace it.
+            System.out.println(plan);
+        } else {
+            confirm(plan);
+        }
     }
 
     void confirm(String plan) throws SetupException {
@@ -237,7 +243,11 @@ final class Machine {
         }
     }
 
-    /** Keeps the files and starts the agent. {@code first} runs once the process can no longer delete the files. */
+    /**
+     * Keeps the files and starts the agent. {@code first} runs once the process can no longer delete the files. Ctrl-C
+     * must not leave Debian's server stopped without an agent, so the shutdown hook waits for this method, and setsid
+     * keeps the signal from the commands.
+     */
     synchronized void start(Runnable first) throws IOException, InterruptedException {
         requireNotExiting();
         uncommitted.clear();
@@ -249,7 +259,7 @@ final class Machine {
             if (debian.isPresent()) {
                 debian.get().disable();
             }
-            SetupCommand.execute("systemctl", "enable", "--now", "pgregent");
+            SetupCommand.execute("setsid", "--wait", "systemctl", "enable", "--now", "pgregent");
         } catch (IOException e) {
             throw new SetupException(
                     e.getMessage() + ". The configuration in " + configDir + " is complete: remove the cause"
