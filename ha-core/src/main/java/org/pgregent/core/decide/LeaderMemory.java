@@ -72,7 +72,7 @@ public record LeaderMemory(
                     .status()
                     .ifPresent(status -> status.value().retainSlots().forEach(slot -> seen.put(slot, now)));
         }
-        // 'regentctl remove-node' deletes a name from retain_slots. A list without this node was not written by it.
+        // 'regentctl remove-node' deletes a name from retain_slots. A list that lacks this leader may be outdated.
         s.cluster()
                 .status()
                 .map(status -> status.value().retainSlots())

@@ -67,18 +67,13 @@ final class DynamicChecks {
                     "the logical slots %s need wal_level=logical. Run 'regentctl edit-config -p wal_level=logical', then restart all members."
                             .formatted(slots.logical().keySet()));
         }
-        Optional<Boolean> useSlots =
-                Conversions.bool(config.section("postgresql").getOrDefault("use_slots", true));
-        if (!slots.logical().isEmpty() && useSlots.equals(Optional.of(false))) {
+        boolean useSlots = FlagKey.USE_SLOTS.in(config.section("postgresql"));
+        if (!slots.logical().isEmpty() && !useSlots) {
             warnings.add("the logical slots %s need postgresql.use_slots; they are neither created nor copied."
                     .formatted(slots.logical().keySet()));
         }
-        Object managed = config.document().get(FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS.name());
-        if (managed != null
-                && Conversions.bool(managed).orElse(false)
-                && (useSlots.equals(Optional.of(false))
-                        || mode == null
-                        || !Conversions.bool(mode).orElse(true))) {
+        boolean synchronous = mode != null && Conversions.bool(mode).orElse(true);
+        if (FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS.in(config.document()) && !(useSlots && synchronous)) {
             warnings.add(
                     "manage_synchronized_standby_slots has no effect without synchronous_mode and postgresql.use_slots.");
         }

@@ -3,6 +3,7 @@ package org.pgregent.core.model;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -287,6 +288,9 @@ class SettingsTest {
 
     @Test
     void slotSettingsThatCannotTakeEffectAreNamed() {
+        assertThat(from(Map.of("postgresql", Collections.singletonMap("use_slots", null)))
+                        .warnings())
+                .isEmpty();
         Map<String, Object> slots = Map.of("e", Map.of("database", "app", "plugin", "pgoutput"));
         assertThat(from(Map.of("slots", slots, "postgresql", Map.of("use_slots", false)))
                         .warnings())
