@@ -77,7 +77,7 @@ class ArchitectureTest {
             entry(NOTIFY, List.of()),
             entry(PROCESS, List.of()),
             entry(LOG, List.of(CONFIG, REST)),
-            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS)),
+            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS, CONSOLE)),
             entry(DEMO, List.of(PROCESS, SCRATCH, SECURITY)),
             entry(
                     MAIN,

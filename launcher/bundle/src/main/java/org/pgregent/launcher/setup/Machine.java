@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.source.ConfigSource;
+import org.pgregent.launcher.ctl.console.Terminal;
 import picocli.CommandLine.Option;
 
 /**
@@ -184,7 +185,7 @@ final class Machine {
         }
         String plan = "The new node replaces " + server + ", which is "
                 + (debian.get().running() ? "empty" : "stopped") + ". That server will be disabled; its files stay.";
-        if (debian.get().running() && System.console() == null) {
+        if (debian.get().running() && !Terminal.isTerminal()) {
             // Installing PostgreSQL creates this server, so a script needs no option to replace it.
             System.out.println(plan);
         } else {

@@ -68,7 +68,7 @@ public final class Terminal {
 
     /** Returns whether the console is a terminal. Since Java 22, System.console() is non-null for a pipe too. */
     @SuppressWarnings("SystemConsoleNull")
-    private static boolean isTerminal() {
+    public static boolean isTerminal() {
         Console console = System.console();
         if (console == null) {
             return false;
