@@ -245,8 +245,12 @@ final class PgServer {
     }
 
     void stop(StopMode mode, Deadline deadline) throws PostgresException, InterruptedException {
-        probe.close();
-        process.stop(mode, deadline);
+        try {
+            process.stop(mode, deadline);
+        } finally {
+            // If it were closed first, the next HA cycle would log in again while the server shuts down.
+            probe.close();
+        }
     }
 
     /** Writes the configuration files. Clears {@link #reconfigured} first, so a concurrent change sets it again. */

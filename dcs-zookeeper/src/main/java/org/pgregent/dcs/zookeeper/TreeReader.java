@@ -13,12 +13,12 @@ import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 
 /**
- * Reads a subtree in about one round trip per level. It first commits a no-op write ({@link Session#barrier}), so the
+ * Reads a subtree in two round trips per level. It first commits a no-op write ({@link Session#barrier}), so the
  * result includes all earlier writes: ZooKeeper never shows a client older data than it has seen, on any server.
  */
 final class TreeReader {
 
-    private record Node(String path, CompletableFuture<CuratorEvent> data, CompletableFuture<CuratorEvent> children) {}
+    private record Request(String path, CompletableFuture<CuratorEvent> reply) {}
 
     private final Session session;
     private final DcsDeadline deadline;
@@ -34,29 +34,38 @@ final class TreeReader {
         // Wait for the no-op write to commit before reading, because Curator may delay it during a reconnect. NOAUTH on
         // the root node is ignored: that response also went through the quorum, and our nodes have their own ACLs.
         session.read(Replies.await(deadline, session.barrier()));
-        List<Node> level = nodes(prefix, Replies.await(deadline, children(prefix)));
-        while (!level.isEmpty()) {
-            List<Node> next = new ArrayList<>();
-            for (Node node : level) {
-                CuratorEvent data = Replies.await(deadline, node.data);
-                if (found(node.path, data)) {
-                    addEntry(node.path, data);
-                    next.addAll(nodes(node.path, Replies.await(deadline, node.children)));
-                }
-            }
-            level = next;
+        List<Request> parents = List.of(new Request(prefix, children(prefix)));
+        while (!parents.isEmpty()) {
+            parents = readValues(requestValues(parents));
         }
         return new DcsSnapshot(new TreeMap<>(entries));
     }
 
-    private List<Node> nodes(String parent, CuratorEvent answer) throws DcsException, SessionEndedException {
-        if (!found(parent, answer)) {
-            return List.of();
+    private List<Request> requestValues(List<Request> parents) throws DcsException, SessionEndedException {
+        List<Request> values = new ArrayList<>();
+        for (Request parent : parents) {
+            CuratorEvent listing = Replies.await(deadline, parent.reply);
+            for (String name : found(parent.path, listing) ? listing.getChildren() : List.<String>of()) {
+                String path = parent.path + "/" + name;
+                values.add(new Request(path, data(path)));
+            }
         }
-        return answer.getChildren().stream()
-                .map(name -> parent + "/" + name)
-                .map(path -> new Node(path, data(path), children(path)))
-                .toList();
+        return values;
+    }
+
+    /** Records the values, and requests the children of the few nodes that have any. */
+    private List<Request> readValues(List<Request> values) throws DcsException, SessionEndedException {
+        List<Request> parents = new ArrayList<>();
+        for (Request value : values) {
+            CuratorEvent data = Replies.await(deadline, value.reply);
+            if (found(value.path, data)) {
+                addEntry(value.path, data);
+                if (data.getStat().getNumChildren() > 0) {
+                    parents.add(new Request(value.path, children(value.path)));
+                }
+            }
+        }
+        return parents;
     }
 
     private CompletableFuture<CuratorEvent> data(String path) {

@@ -216,7 +216,7 @@ public final class Agent implements AutoCloseable {
                 .ifPresent(LOG::warn);
         transitions.log(memory, cycle);
         memory = decision.memory();
-        decision.poolerPlan(cluster).ifPresent(ports.clients()::apply);
+        decision.poolerPlan(cluster, settings).ifPresent(ports.clients()::apply);
         boolean done =
                 executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
         boolean queriesPeers =
@@ -382,9 +382,9 @@ public final class Agent implements AutoCloseable {
     }
 
     private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done) {
-        boolean unchanged =
-                decision.action() instanceof Action.Wait || decision.action() instanceof Action.KeepLeadership;
-        NodeView node = unchanged ? before : readNode(budget.forPostgres());
+        // Of all actions, only the start or cancellation of a task changes what the member key says about PostgreSQL.
+        boolean changed = decision.action() instanceof Action.Task || decision.action() instanceof Action.CancelTask;
+        NodeView node = changed ? readNode(budget.forPostgres()) : before;
         boolean noSync = decision.memory().standby().isUnfit()
                 || decision.memory().slots().staysAsynchronous();
         memberWriter.publish(

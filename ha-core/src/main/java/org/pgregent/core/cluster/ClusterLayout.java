@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import org.pgregent.core.decide.Action.StatusUpdate;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
@@ -95,25 +96,36 @@ public final class ClusterLayout {
 
     /** Parses a DCS snapshot. {@code readNanos} is the monotonic time just before the read was sent. */
     public ClusterView parse(DcsSnapshot snapshot, long readNanos) {
+        return parse(snapshot, readNanos, ClusterView.UNKNOWN, key -> false);
+    }
+
+    /** Takes the large JSON documents from the previous view if their keys are unchanged, as in most HA cycles. */
+    ClusterView parse(DcsSnapshot snapshot, long readNanos, ClusterView previous, Predicate<String> unchanged) {
         return new ClusterView(
                 true,
                 readNanos,
                 Optional.empty(),
                 text(snapshot, initialize()),
-                snapshot.get(config())
-                        .map(e -> new Versioned<>(
-                                new DynamicConfig(Json.object(e.text()).orElse(Map.of())), version(e))),
+                unchanged.test(config())
+                        ? previous.config()
+                        : snapshot.get(config())
+                                .map(e -> new Versioned<>(
+                                        new DynamicConfig(Json.object(e.text()).orElse(Map.of())), version(e))),
                 snapshot.get(leader())
                         .filter(e -> isName(e.text()))
                         .map(e -> new LeaderView(new NodeName(e.text()), e.leaseId(), version(e))),
-                members(snapshot),
-                status(snapshot),
+                members(snapshot, previous, unchanged),
+                unchanged.test(status()) ? previous.status() : status(snapshot),
                 snapshot.get(failover()).map(e -> new Versioned<>(parseFailover(e.text()), version(e))),
-                sync(snapshot),
-                snapshot.get(failsafe())
-                        .map(e -> new Versioned<>(
-                                FailsafeMap.of(Json.object(e.text()).orElse(Map.of())), version(e))),
-                snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
+                unchanged.test(sync()) ? previous.sync() : sync(snapshot),
+                unchanged.test(failsafe())
+                        ? previous.failsafe()
+                        : snapshot.get(failsafe())
+                                .map(e -> new Versioned<>(
+                                        FailsafeMap.of(Json.object(e.text()).orElse(Map.of())), version(e))),
+                unchanged.test(history())
+                        ? previous.history()
+                        : snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
                 snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))));
     }
 
@@ -129,16 +141,19 @@ public final class ClusterLayout {
         return entry.version().token();
     }
 
-    private List<MemberView> members(DcsSnapshot snapshot) {
+    private List<MemberView> members(DcsSnapshot snapshot, ClusterView previous, Predicate<String> unchanged) {
         String prefix = base + "/members/";
         List<MemberView> members = new ArrayList<>();
         snapshot.entries().forEach((key, entry) -> {
             if (key.startsWith(prefix) && isName(key.substring(prefix.length()))) {
-                members.add(new MemberView(
-                        new NodeName(key.substring(prefix.length())),
-                        Json.object(entry.text()).orElseGet(() -> legacyMember(entry.text())),
-                        entry.leaseId(),
-                        version(entry)));
+                NodeName name = new NodeName(key.substring(prefix.length()));
+                members.add(previous.member(name)
+                        .filter(known -> unchanged.test(key))
+                        .orElseGet(() -> new MemberView(
+                                name,
+                                Json.object(entry.text()).orElseGet(() -> legacyMember(entry.text())),
+                                entry.leaseId(),
+                                version(entry))));
             }
         });
         return members;

@@ -1,10 +1,13 @@
 package org.pgregent.core.cluster;
 
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.Map;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsSnapshot;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -17,6 +20,7 @@ public final class ClusterReader {
     private final ClusterLayout layout;
     private final Clock clock;
     private ClusterView last = ClusterView.UNKNOWN;
+    private Map<String, DcsSnapshot.Entry> lastEntries = Map.of();
     private boolean failing;
 
     public ClusterReader(Dcs dcs, ClusterLayout layout, Clock clock) {
@@ -31,7 +35,9 @@ public final class ClusterReader {
         }
         long before = clock.monotonicNanos();
         try {
-            last = layout.parse(dcs.readAll(layout.base(), timeout), before);
+            DcsSnapshot snapshot = dcs.readAll(layout.base(), timeout);
+            last = layout.parse(snapshot, before, last, key -> isUnchanged(key, snapshot));
+            lastEntries = snapshot.entries();
             failing = false;
             return last;
         } catch (DcsException e) {
@@ -41,5 +47,16 @@ public final class ClusterReader {
             failing = true;
             return last.unreachable(e.getMessage());
         }
+    }
+
+    /** Compares the values too, because a DCS that has lost its data may use a version again. */
+    private boolean isUnchanged(String key, DcsSnapshot snapshot) {
+        DcsSnapshot.Entry before = lastEntries.get(key);
+        DcsSnapshot.Entry now = snapshot.entries().get(key);
+        return before != null
+                && now != null
+                && before.version().equals(now.version())
+                && before.leaseId().equals(now.leaseId())
+                && Arrays.equals(before.value(), now.value());
     }
 }

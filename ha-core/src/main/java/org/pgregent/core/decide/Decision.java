@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.PoolerPlan;
+import org.pgregent.core.model.Settings;
 
 /**
  * The result of one HA cycle. {@code revisitIn} is the maximum delay until the next cycle.
@@ -51,8 +52,8 @@ public record Decision(
      * Returns the state that this node's poolers should have, or empty to leave them as they are. An agent that exits
      * starts no pause: it could not end it, and the other agents may have finished this drain already.
      */
-    public Optional<PoolerPlan> poolerPlan(ClusterView cluster) {
-        return Optional.of(PoolerPlan.of(cluster, memory.drain().held()))
+    public Optional<PoolerPlan> poolerPlan(ClusterView cluster, Settings settings) {
+        return Optional.of(PoolerPlan.of(cluster, settings, memory.drain().held()))
                 .filter(plan -> !(action instanceof Action.Exit) || plan.drain().isEmpty());
     }
 

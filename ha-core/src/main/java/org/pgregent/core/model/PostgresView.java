@@ -197,6 +197,9 @@ public record PostgresView(
             Optional<Timeline> minRecoveryTimeline,
             boolean rewindable) {
 
+        /** The maximum WAL size of a checkpoint record: about 120 bytes, plus page and segment headers. */
+        public static final int CHECKPOINT_BYTES_MAX = 192;
+
         public boolean cleanlyShutDown() {
             return state.equals("shut down") || state.equals("shut down in recovery");
         }

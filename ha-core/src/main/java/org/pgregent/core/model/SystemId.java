@@ -1,7 +1,11 @@
 package org.pgregent.core.model;
 
+import java.util.regex.Pattern;
+
 /** PostgreSQL's "Database system identifier", which is the same in all data directories of one cluster. */
 public record SystemId(String value) {
+
+    private static final Pattern DIGITS = Pattern.compile("[0-9]{10,}");
 
     public SystemId {
         if (!isValid(value)) {
@@ -10,7 +14,7 @@ public record SystemId(String value) {
     }
 
     public static boolean isValid(String text) {
-        return text.length() >= 10 && text.chars().allMatch(c -> c >= '0' && c <= '9');
+        return DIGITS.matcher(text).matches();
     }
 
     @Override

@@ -117,7 +117,7 @@ final class Bootstrap {
         }
         if (s.repairsAsStandbyLeader()) {
             return s.backingOff(TaskKind.CLONE)
-                    ? s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON)
+                    ? awaitCloneRetry(s)
                     : cloneSource(s, "replacing the diverged data of the standby leader with a clone of the source");
         }
         if (s.iLead()) {
@@ -157,7 +157,7 @@ final class Bootstrap {
                     + "; this node cannot create a cluster, because its configuration has no bootstrap section");
         }
         if (s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
-            return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
+            return awaitCloneRetry(s);
         }
         if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
@@ -212,6 +212,10 @@ final class Bootstrap {
                 : Optional.empty();
     }
 
+    private static Optional<Decision> awaitCloneRetry(Situation s) {
+        return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
+    }
+
     /** Clones the source of a standby cluster. Without one, only the methods marked no_leader can succeed. */
     private static Optional<Decision> cloneSource(Situation s, String why) {
         String from = s.source().map(source -> "from " + source.name()).orElse("(without leader)");
@@ -224,7 +228,7 @@ final class Bootstrap {
             return s.waitBecause("waiting for leader %s to be up before cloning".formatted(leader), SOON);
         }
         if (s.backingOff(TaskKind.CLONE)) {
-            return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
+            return awaitCloneRetry(s);
         }
         Optional<Upstream> replica = chooseCloneSource(s).flatMap(MemberView::asUpstream);
         if (replica.isPresent()) {

@@ -438,13 +438,14 @@ final class Handover {
     }
 
     static Optional<Decision> awaitNewLeader(Situation s) {
-        boolean justReleased = s.memory()
+        // The leader key is watched, so there is no need to poll.
+        return s.memory()
                 .handover()
                 .doneNanos()
-                .map(at -> s.now().since(at).compareTo(NEW_LEADER_TIMEOUT) < 0)
-                .orElse(false);
-        return justReleased && s.nobodyLeads() && s.postgres().isStopped()
-                ? s.waitBecause("released the leader key: waiting for the new leader to acquire it", SOON)
-                : Optional.empty();
+                .map(at -> NEW_LEADER_TIMEOUT.minus(s.now().since(at)))
+                .filter(left ->
+                        left.toMillis() > 0 && s.nobodyLeads() && s.postgres().isStopped())
+                .flatMap(left ->
+                        s.waitBecause("released the leader key: waiting for the new leader to acquire it", left));
     }
 }

@@ -96,9 +96,11 @@ final class Housekeeping {
                 : Optional.empty();
     }
 
+    /** The reason is Patroni's log line, even if the standby does not stream. A warning then says so. */
     static Optional<Decision> noAction(Situation s) {
-        return s.waitBecause(describe(s))
-                .map(decision -> Following.remedy(s).map(decision::withRemedy).orElse(decision));
+        return s.waitBecause(describe(s)).map(decision -> Following.remedy(s)
+                .map(remedy -> decision.withRemedy(remedy).withWarning(remedy))
+                .orElse(decision));
     }
 
     static String describe(Situation s) {

@@ -31,9 +31,6 @@ final class Successor {
 
     private static final Duration QUERY_INTERVAL = Duration.ofMillis(100);
 
-    /** The maximum WAL size of a shutdown checkpoint record: about 120 bytes, plus page and segment headers. */
-    private static final long LAST_RECORD_MAX = 192;
-
     private Successor() {}
 
     /** Returns the members that may take over. They must be in the /sync key, unless named in a manual failover. */
@@ -178,7 +175,7 @@ final class Successor {
                 && peer.timeline().equals(Optional.of(control.timeline()))
                 && peer.position()
                         .map(p -> p.isAfter(control.checkpoint())
-                                && control.checkpoint().behind(p) <= LAST_RECORD_MAX)
+                                && control.checkpoint().behind(p) <= Control.CHECKPOINT_BYTES_MAX)
                         .orElse(false);
     }
 

@@ -23,6 +23,7 @@ import org.pgregent.launcher.log.ProgramLog;
 import org.pgregent.launcher.notify.ServiceManager;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.process.Jvm;
+import org.pgregent.launcher.process.ScramKeyCache;
 import org.pgregent.launcher.rest.client.RestRequests;
 import org.pgregent.launcher.run.Node;
 import org.pgregent.launcher.run.NodeLifecycle;
@@ -204,6 +205,7 @@ public final class Main implements Callable<Integer> {
             return;
         }
         Jvm.setDefaults();
+        ScramKeyCache.install();
         RestRequests.allowHostHeader();
         ProgramLog log = ProgramLog.start();
         try {

@@ -36,6 +36,7 @@ import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 import org.pgregent.launcher.demo.Waits;
+import org.pgregent.launcher.process.ScramKeyCache;
 import org.pgregent.launcher.scratch.LocalProcesses;
 
 /**
@@ -47,6 +48,11 @@ public final class ClusterHarness implements AutoCloseable {
 
     /** The timeout of all waits, generous for slow machines. Tests that assert a time limit measure it themselves. */
     public static final Duration WAIT_TIMEOUT = Duration.ofSeconds(180);
+
+    static {
+        // The tests poll with a new login each time, which would otherwise take most of their CPU time.
+        ScramKeyCache.install();
+    }
 
     private static final String IN_RECOVERY = "SELECT pg_is_in_recovery()";
 

@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.locks.LockSupport;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Upstream;
@@ -42,6 +43,7 @@ final class PgBouncer implements AutoCloseable {
 
     private static final int RESUMES_BEFORE_EXIT = 4;
 
+    private static final Duration PROMOTION_POLL = Duration.ofMillis(10);
     private static final long POLL_MILLIS = 20;
     private static final long RETRY_MILLIS = 1000;
 
@@ -81,7 +83,8 @@ final class PgBouncer implements AutoCloseable {
 
     synchronized void apply(PoolerPlan plan) {
         // While a drain lasts, other changes do not matter, and must not interrupt the wait for PAUSE.
-        boolean sameDrain = plan.drain().isPresent() && plan.drain().equals(wanted.flatMap(PoolerPlan::drain));
+        boolean sameDrain =
+                plan.pausesFor().isPresent() && plan.pausesFor().equals(wanted.flatMap(PoolerPlan::pausesFor));
         if (!sameDrain && !wanted.equals(Optional.of(plan))) {
             wanted = Optional.of(plan);
             interruptWork();
@@ -130,7 +133,7 @@ final class PgBouncer implements AutoCloseable {
                 plan = awaitChange(plan, RETRY_MILLIS);
             }
             if (state.paused()) {
-                attempt(new PoolerPlan(Optional.empty(), Optional.empty(), false, List.of()));
+                attempt(new PoolerPlan(Optional.empty(), false, Optional.empty(), false, List.of()));
             }
         } catch (InterruptedException e) {
             LOG.warn("The thread of pooler {} was interrupted; the pooler is no longer managed", config.console());
@@ -151,7 +154,7 @@ final class PgBouncer implements AutoCloseable {
 
     /** Returns whether the pooler is now in the planned state. */
     private boolean attempt(PoolerPlan plan) throws InterruptedException {
-        boolean draining = plan.drain().isPresent();
+        boolean draining = plan.pausesFor().isPresent();
         Optional<Upstream> newLeader = plan.leader()
                 .filter(leader -> !draining && (needsReload || !plan.leader().equals(directedTo)));
         boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
@@ -189,7 +192,7 @@ final class PgBouncer implements AutoCloseable {
         Connection console = kept.isPresent() && !kept.get().isClosed() ? kept.get() : console();
         kept = Optional.empty();
         try (Statement statement = console.createStatement()) {
-            if (plan.drain().isPresent()) {
+            if (plan.pausesFor().isPresent()) {
                 pause(plan, console, statement);
                 kept = Optional.of(console);
             } else {
@@ -318,7 +321,8 @@ final class PgBouncer implements AutoCloseable {
         for (int inARow = 0; inARow < needed; ) {
             Optional<String> failure = testLogin(plan);
             inARow = failure.isEmpty() ? inARow + 1 : 0;
-            if (failure.isPresent() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
+            // The wait for a successor needs no limit of its own, because the plan changes when the drain expires.
+            if (failure.isPresent() && !plan.hasSuccessor() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
                 warn("going on without a successful test login for pooler " + config.console() + ": " + failure.get());
                 return true;
             }
@@ -343,7 +347,17 @@ final class PgBouncer implements AutoCloseable {
                         ? connections.to(ownLogin.get(), false, deadline)
                         : connections.replication(at, deadline);
                 Statement statement = connection.createStatement()) {
-            boolean writable = "off".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+            boolean writable = isWritable(statement);
+            // A session survives the promotion, and further logins would slow that down. Through a load balancer,
+            // however, this session may have reached any server.
+            while (!writable
+                    && plan.hasSuccessor()
+                    && !plan.standbyCluster()
+                    && config.target().isEmpty()
+                    && isCurrent(Optional.of(plan))) {
+                LockSupport.parkNanos(PROMOTION_POLL.toNanos());
+                writable = isWritable(statement);
+            }
             return writable || plan.standbyCluster()
                     ? Optional.empty()
                     : Optional.of(at.host() + ":" + at.port() + " is read-only");
@@ -352,10 +366,14 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
+    private static boolean isWritable(Statement statement) throws SQLException {
+        return "off".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
+    }
+
     /** Returns why a drain would not protect this pooler's clients, if there is a reason. */
     Optional<String> problem() {
         return fileProblem().or(this::consoleProblem).or(() -> wanted().filter(
-                        plan -> plan.leader().isPresent())
+                        plan -> plan.leader().isPresent() && !plan.hasSuccessor())
                 .flatMap(this::testLogin)
                 .map(why -> "the test login for pooler " + config.console() + " fails: " + why));
     }

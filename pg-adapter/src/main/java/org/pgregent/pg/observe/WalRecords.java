@@ -39,9 +39,6 @@ public final class WalRecords {
     private static final int ALIGNMENT = 8;
     private static final int FIRST_RECORDS = 4;
 
-    /** The maximum size of a checkpoint record, including page and segment headers. */
-    private static final int LAST_RECORD_MAX = 192;
-
     /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
@@ -85,7 +82,7 @@ public final class WalRecords {
             Timeline timeline, Lsn end, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
         // Stay within the segment: after a WAL switch, the previous one ends with padding, which pg_waldump rejects.
-        long back = Math.min(LAST_RECORD_MAX, end.bytes() % control.number("Bytes per WAL segment"));
+        long back = Math.min(Control.CHECKPOINT_BYTES_MAX, end.bytes() % control.number("Bytes per WAL segment"));
         AtomicBoolean found = new AtomicBoolean();
         Consumer<String> reader = line -> {
             if (line.startsWith("rmgr:")) {

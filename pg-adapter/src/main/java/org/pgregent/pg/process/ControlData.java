@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -26,6 +27,7 @@ public final class ControlData {
     private final Path file;
     private Listing cached;
     private FileTime cachedTime;
+    private byte[] cachedContent = new byte[0];
     private boolean cachedSettled;
     private long cachedNanos;
 
@@ -109,10 +111,17 @@ public final class ControlData {
                 && (time.equals(cachedTime) && cachedSettled || System.nanoTime() - cachedNanos < age.toNanos())) {
             return cached;
         }
-        cachedSettled = System.currentTimeMillis() - time.toMillis() > SETTLED_MILLIS;
-        List<String> command = List.of(programs.find("pg_controldata").toString(), dataDir.toString());
-        cached = Listing.parse(
-                Commands.run(command, Commands.C_LOCALE, deadline).orThrow().lines());
+        boolean settled = System.currentTimeMillis() - time.toMillis() > SETTLED_MILLIS;
+        byte[] content = content();
+        // Starting a program takes long compared with reading the file, and a promotion polls this method.
+        if (cached == null || content.length == 0 || !Arrays.equals(content, cachedContent)) {
+            List<String> command = List.of(programs.find("pg_controldata").toString(), dataDir.toString());
+            cached = Listing.parse(
+                    Commands.run(command, Commands.C_LOCALE, deadline).orThrow().lines());
+            // If the file has changed meanwhile, it is unknown which version the program has read.
+            cachedContent = Arrays.equals(content, content()) ? content : new byte[0];
+        }
+        cachedSettled = settled;
         cachedTime = time;
         cachedNanos = System.nanoTime();
         return cached;
@@ -120,6 +129,14 @@ public final class ControlData {
 
     public synchronized void clearCache() {
         cached = null;
+    }
+
+    private byte[] content() throws PostgresException {
+        try {
+            return Files.readAllBytes(file);
+        } catch (IOException e) {
+            throw new PostgresException("cannot read " + file + ": " + DataDirectory.reason(e), e);
+        }
     }
 
     private FileTime modified() throws PostgresException {

@@ -1,6 +1,8 @@
 package org.pgregent.pg.process;
 
+import java.io.FileInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.RandomAccessFile;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -19,6 +21,9 @@ public final class ProcFs {
 
     private static final Logger LOG = LoggerFactory.getLogger(ProcFs.class);
     private static final Path PROC = Path.of("/proc");
+
+    /** Enough for the first 22 fields of /proc/PID/stat, the last of which is the start time. */
+    private static final int STAT_BYTES = 600;
 
     /** /proc/uptime is kept open, so that the clock works even when no file descriptor is free. */
     private static RandomAccessFile uptime;
@@ -49,8 +54,9 @@ public final class ProcFs {
 
     public static Optional<Stat> stat(Path proc, long pid) {
         Path process = proc.resolve(Long.toString(pid));
-        try {
-            return Optional.of(parse(Files.readString(process.resolve("stat"), StandardCharsets.ISO_8859_1)));
+        // A stream costs half as much as Files.readString, which matters in a scan of thousands of processes.
+        try (InputStream in = new FileInputStream(process + "/stat")) {
+            return Optional.of(parse(new String(in.readNBytes(STAT_BYTES), StandardCharsets.ISO_8859_1)));
         } catch (IOException e) {
             // If the process exits during the read, Java shows ESRCH only as localized text, so check /proc again.
             if (isGoneOrForeign(process)) {
@@ -91,7 +97,7 @@ public final class ProcFs {
         if (open < 1 || close < open) {
             throw new IllegalArgumentException("not a line of /proc/PID/stat: '" + line + "'");
         }
-        String[] rest = line.substring(close + 2).trim().split(" ");
+        String[] rest = line.substring(close + 2).trim().split(" ", 21);
         return new Stat(
                 Long.parseLong(line.substring(0, open).trim()),
                 line.substring(open + 1, close),

@@ -47,16 +47,11 @@ final class CachedPostgresStatus {
     }
 
     /**
-     * Returns the status for {@code GET /patroni}, which other members use in a leader election. In synchronous mode,
-     * or while the DCS is unreachable, it bypasses the cache: a cached WAL position could miss an acknowledged commit.
+     * Returns the status for {@code GET /patroni}, which other members use in a leader election or a switchover. It
+     * bypasses the cache: an old WAL position could miss an acknowledged commit or the shutdown checkpoint.
      */
     PostgresView getForElection() {
-        long requestNanos = clock.monotonicNanos();
-        boolean bypassCache = board.last()
-                .filter(cycle ->
-                        cycle.settings().sync().isOn() || !cycle.cluster().reachable())
-                .isPresent();
-        return bypassCache ? queriedAfter(requestNanos) : get();
+        return queriedAfter(clock.monotonicNanos());
     }
 
     private synchronized PostgresView queriedAfter(long requestNanos) {
