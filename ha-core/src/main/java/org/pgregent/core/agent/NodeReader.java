@@ -86,19 +86,18 @@ final class NodeReader {
                 new ClientsView(
                         clients.drainTimeout(),
                         clients.poolers(),
-                        withSessions && pg.isPrimary() ? sessions(timeout) : List.of()));
+                        withSessions && pg.isPrimary() ? sessions(timeout) : Optional.empty()));
     }
 
-    /** A primary that cannot be queried must still be able to stop, so a failure counts as no sessions. */
-    private List<ClientsView.Session> sessions(Duration timeout) {
+    private Optional<List<ClientsView.Session>> sessions(Duration timeout) {
         try {
-            return clients.sessions(timeout.compareTo(SESSIONS_TIMEOUT) < 0 ? timeout : SESSIONS_TIMEOUT);
+            return Optional.of(clients.sessions(timeout.compareTo(SESSIONS_TIMEOUT) < 0 ? timeout : SESSIONS_TIMEOUT));
         } catch (PostgresException e) {
             LOG.warn("Cannot find out whether clients have drained: {}", e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        return List.of();
+        return Optional.empty();
     }
 
     private NodeView.Bootstrap bootstrap(LocalNode current) {

@@ -4,17 +4,18 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * The state of this node's connection poolers and client sessions.
  *
  * @param drainTimeout how long this node, as the leader, waits for running transactions; zero turns the drain off
  * @param poolers empty if the node has none
- * @param sessions the primary's sessions; read only while a switchover, restart or shutdown is in progress
+ * @param sessions the primary's sessions, if they could be read during a switchover, restart or shutdown
  */
-public record ClientsView(Duration drainTimeout, Optional<Poolers> poolers, List<Session> sessions) {
+public record ClientsView(Duration drainTimeout, Optional<Poolers> poolers, Optional<List<Session>> sessions) {
 
-    public static final ClientsView NONE = new ClientsView(Duration.ZERO, Optional.empty(), List.of());
+    public static final ClientsView NONE = new ClientsView(Duration.ZERO, Optional.empty(), Optional.empty());
 
     /**
      * @param drainedFor the version of the /regent_drain key for which all poolers have released their connections
@@ -39,7 +40,7 @@ public record ClientsView(Duration drainTimeout, Optional<Poolers> poolers, List
         }
     }
 
-    public ClientsView {
-        sessions = List.copyOf(sessions);
+    public Stream<Session> knownSessions() {
+        return sessions.stream().flatMap(List::stream);
     }
 }

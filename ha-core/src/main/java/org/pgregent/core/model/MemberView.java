@@ -120,6 +120,11 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
         return number("receive_lsn").map(Lsn::new);
     }
 
+    /** Returns the bytes of WAL that this standby has received and must replay before it can be promoted. */
+    public long replayBacklog() {
+        return replayed().flatMap(done -> received().map(done::behind)).orElse(0L);
+    }
+
     public Optional<Timeline> timeline() {
         return Timeline.of(fields.get("timeline"));
     }

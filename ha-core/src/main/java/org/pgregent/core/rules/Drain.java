@@ -42,13 +42,7 @@ final class Drain {
             Situation s, String operation, Memory next, Function<String, Optional<Decision>> onTimeout) {
         Duration timeout = s.node().clients().drainTimeout();
         Optional<Long> started = s.memory().drain().startedNanos();
-        boolean hasClients = !undrainedPoolers(s, Optional.empty()).isEmpty()
-                || s.node().clients().sessions().stream().anyMatch(Session::cooperates);
-        // If strict mode has refused all clients since the previous drain, another one would only extend their pause.
-        boolean stillDrained =
-                s.cluster().drain().isPresent() && s.postgres().sync().clientsHeld();
-        boolean needed = started.isPresent() || hasClients && !stillDrained;
-        if (!s.iLead() || !s.postgres().runsAsPrimary() || timeout.isZero() || !needed) {
+        if (!isNeeded(s)) {
             return Optional.empty();
         }
         long now = s.now().monotonicNanos();
@@ -78,10 +72,29 @@ final class Drain {
                         next.with(next.drain().startedAt(now)));
     }
 
+    static boolean isNeeded(Situation s) {
+        boolean hasClients = !undrainedPoolers(s, Optional.empty()).isEmpty()
+                || s.node().clients().knownSessions().anyMatch(Session::cooperates);
+        // If strict mode has refused all clients since the previous drain, another one would only extend their pause.
+        boolean stillDrained =
+                s.cluster().drain().isPresent() && s.postgres().sync().clientsHeld();
+        boolean needed = s.memory().drain().startedNanos().isPresent() || hasClients && !stillDrained;
+        return needed
+                && s.iLead()
+                && s.postgres().runsAsPrimary()
+                && !s.node().clients().drainTimeout().isZero();
+    }
+
     /** Which sessions belong to a pooler is unknown here, so every transaction that outlasted the drain is named. */
     private static List<String> obstacles(Situation s, Optional<String> key, Duration waited) {
+        // A primary that rejects the agent will never list its sessions, and must still be able to stop.
+        if (s.node().clients().sessions().isEmpty() && !s.postgres().rejectsAgent()) {
+            return List.of("PostgreSQL did not list its sessions");
+        }
         List<NodeName> poolers = undrainedPoolers(s, key);
-        Stream<String> sessions = s.node().clients().sessions().stream()
+        Stream<String> sessions = s.node()
+                .clients()
+                .knownSessions()
                 .filter(session -> session.cooperates()
                         || !poolers.isEmpty()
                                 && session.transactionAge()

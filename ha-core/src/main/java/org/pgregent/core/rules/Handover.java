@@ -5,6 +5,7 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
@@ -41,6 +42,9 @@ final class Handover {
 
     /** The maximum number of one-minute stop attempts while a switchover waits for the shutdown checkpoint. */
     private static final int STOPS_MAX = 10;
+
+    /** One WAL segment, which a standby replays in well under a second. */
+    private static final long REPLAY_BACKLOG_MAX = 16 << 20;
 
     private Handover() {}
 
@@ -93,7 +97,7 @@ final class Handover {
         if (ready.isPresent() && eligible.size() > quorum) {
             return s.inStandbyCluster()
                     ? StandbyLeader.handOver(s, request, ready.get())
-                    : preferReadySlots(s, request, eligible).or(() -> runNextStep(s, request, ready.get()));
+                    : preferReadyCandidate(s, request, eligible).or(() -> runNextStep(s, request, ready.get()));
         }
         String why = quorum > 0 && eligible.size() <= quorum
                 ? "Quorum requirement %d can not be reached".formatted(quorum)
@@ -114,21 +118,39 @@ final class Handover {
                 : queryMembers(s, request, candidates, s.memory());
     }
 
-    /** Names a candidate whose logical slots are ready, if the request names none and the others' slots are not. */
-    private static Optional<Decision> preferReadySlots(Situation s, FailoverRequest request, List<NodeName> eligible) {
-        List<MemberView> withSlots = eligible.stream()
+    /** The election compares only the received WAL, of which all standbys have the same after a clean shutdown. */
+    private static Optional<Decision> preferReadyCandidate(
+            Situation s, FailoverRequest request, List<NodeName> eligible) {
+        return prefer(
+                        s,
+                        request,
+                        eligible,
+                        member -> s.logicalSlots()
+                                .withThoseOf(s.postgres())
+                                .notReadyOn(member)
+                                .isEmpty(),
+                        "its logical slots are ready")
+                .or(() -> prefer(
+                        s,
+                        request,
+                        eligible,
+                        member -> member.replayBacklog() <= REPLAY_BACKLOG_MAX,
+                        "another standby would have to replay WAL first"));
+    }
+
+    /** Names a candidate that is ready, if the request names none and another candidate is not ready. */
+    private static Optional<Decision> prefer(
+            Situation s, FailoverRequest request, List<NodeName> eligible, Predicate<MemberView> isReady, String why) {
+        List<MemberView> ready = eligible.stream()
                 .flatMap(name -> s.cluster().member(name).stream())
-                .filter(member -> s.logicalSlots()
-                        .withThoseOf(s.postgres())
-                        .notReadyOn(member)
-                        .isEmpty())
+                .filter(isReady)
                 .toList();
         if (request.candidate().isPresent()
-                || withSlots.size() == eligible.size()
+                || ready.size() == eligible.size()
                 || s.memory().handover().progress().isPresent()) {
             return Optional.empty();
         }
-        return withSlots.stream()
+        return ready.stream()
                 .filter(member -> Successor.streams(s, member.name()))
                 .max(Comparator.comparing(member -> member.tags().failoverPriority()))
                 .flatMap(member -> s.then(
@@ -139,8 +161,7 @@ final class Handover {
                                         Optional.empty(),
                                         request.drain()),
                                 s.request().orElseThrow().version()),
-                        "%s: choosing %s, because its logical slots are ready"
-                                .formatted(request.description(), member.name())));
+                        "%s: choosing %s, because %s".formatted(request.description(), member.name(), why)));
     }
 
     /** Whether to keep waiting for a candidate. The switchover request starts the timer; the CHECKPOINT resets it. */

@@ -17,6 +17,7 @@ import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.TaskView;
 
 /**
  * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL.
@@ -28,6 +29,8 @@ final class Shutdown {
     private static final int STOPS_MAX = 4;
 
     private static final Duration SOON = Duration.ofMillis(50);
+
+    private static final Duration CHECKPOINT_TIMEOUT = Duration.ofMinutes(1);
 
     private Shutdown() {}
 
@@ -117,7 +120,28 @@ final class Shutdown {
                 ? Drain.awaitClients(s, "agent shutdown", s.memory(), why -> stopNow(s, failed)
                         .map(stop -> stop.withWarning("Stopping PostgreSQL although " + why)))
                 : Optional.empty();
-        return draining.or(() -> stopNow(s, failed));
+        return checkpointBeforeDrain(s).or(() -> draining).or(() -> stopNow(s, failed));
+    }
+
+    /** Shortens the shutdown checkpoint, which could otherwise take longer than clients are held. It may fail. */
+    private static Optional<Decision> checkpointBeforeDrain(Situation s) {
+        if (!Drain.isNeeded(s)
+                || s.memory().drain().startedNanos().isPresent()
+                || s.memory().failure(TaskKind.STOP).isPresent()) {
+            return Optional.empty();
+        }
+        String why = "agent shutdown: running a checkpoint before stopping PostgreSQL";
+        Optional<TaskView> recent = s.node()
+                .task()
+                .filter(task -> task.kind() == TaskKind.CHECKPOINT)
+                .filter(task -> s.now()
+                                .since(task.endedNanos().orElse(task.startedNanos()))
+                                .compareTo(CHECKPOINT_TIMEOUT)
+                        < 0);
+        if (recent.isPresent()) {
+            return recent.filter(TaskView::isRunning).flatMap(task -> s.waitBecause(why, RunningTask.SOON));
+        }
+        return s.busy() ? Optional.empty() : s.start(new Action.Checkpoint(), why);
     }
 
     private static Optional<Decision> stopNow(Situation s, int failed) {

@@ -232,6 +232,7 @@ final class Scenario {
         }
         w.get("tags").ifPresent(t -> fields.put("tags", tags(t)));
         w.number("lsn").ifPresent(l -> fields.put("xlog_location", l));
+        w.number("backlog").ifPresent(bytes -> fields.putAll(Map.of("replay_lsn", 0, "receive_lsn", bytes)));
         w.get("ready").ifPresent(slot -> fields.put(MemberView.READY_SLOTS, List.of(slot)));
         w.get("poolers")
                 .ifPresent(state -> fields.put(
@@ -392,14 +393,16 @@ final class Scenario {
                         .map(state -> new ClientsView.Poolers(
                                 Optional.of("v-drain").filter(any -> state.equals("drained")),
                                 !state.equals("serving"))),
-                node.get("session").stream()
-                        .map(kind -> new ClientsView.Session(
-                                42,
-                                "app",
-                                Duration.ofSeconds(60),
-                                Optional.of(Duration.ofSeconds(9)),
-                                kind.equals("cooperating")))
-                        .toList());
+                node.has("sessions-unknown")
+                        ? Optional.empty()
+                        : Optional.of(node.get("session").stream()
+                                .map(kind -> new ClientsView.Session(
+                                        42,
+                                        "app",
+                                        Duration.ofSeconds(60),
+                                        Optional.of(Duration.ofSeconds(9)),
+                                        kind.equals("cooperating")))
+                                .toList()));
     }
 
     /**

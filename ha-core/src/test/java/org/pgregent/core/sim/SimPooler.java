@@ -93,7 +93,20 @@ final class SimPooler {
             }
 
             @Override
-            public void apply(PoolerPlan plan) {
+            public void apply(PoolerPlan wanted) {
+                // The test login ends the pause as soon as the successor accepts writes.
+                boolean promoted = wanted.hasSuccessor()
+                        && cluster.nodes().stream()
+                                .anyMatch(other -> other.name()
+                                                .equals(wanted.leader()
+                                                        .orElseThrow()
+                                                        .name()
+                                                        .value())
+                                        && other.postgres().acceptsWrites());
+                PoolerPlan plan = promoted
+                        ? new PoolerPlan(
+                                Optional.empty(), false, wanted.leader(), wanted.standbyCluster(), wanted.members())
+                        : wanted;
                 if (!exists || applied.equals(Optional.of(plan))) {
                     return;
                 }

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.sql.Connection;
 import java.sql.Statement;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
@@ -81,6 +82,36 @@ class HandoverBadDaysIT {
             assertThat(harness.awaitValue(primary, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"))
                     .as("the timeline; an election would begin a new one")
                     .isEqualTo("00000001");
+        }
+    }
+
+    /** The lagging standby has the higher priority, so it would win the election. */
+    @Test
+    void aSwitchoverAvoidsAStandbyThatHasNotReplayedItsWal() throws Exception {
+        try (ClusterHarness harness =
+                ClusterHarness.create("backlog", 3, ClusterHarness.LONG_TTL).started()) {
+            DemoNode primary = harness.leader();
+            DemoNode lagging = harness.nodesExcept(primary).get(0);
+            harness.edit(lagging, config -> {
+                config.put("tags", Map.of("failover_priority", 9));
+                return config;
+            });
+            harness.signalAgent(lagging, "HUP");
+            harness.execute(lagging, "SELECT pg_wal_replay_pause()");
+            harness.execute(primary, MUCH_WAL + " FROM generate_series(1, 10)");
+            harness.await("the backlog in the member key", () -> {
+                String cluster = harness.getJson(primary, "/cluster").toString();
+                return cluster.contains("failover_priority=9")
+                        && cluster.matches(".*replay_lag=4\\d{7}.*")
+                        && cluster.contains("replay_lag=0")
+                        && !cluster.matches(".*receive_lag=[1-9].*");
+            });
+
+            assertThat(SwitchoverIT.retryIfNoCandidate(() -> SwitchoverIT.request(
+                            primary, "POST", "/switchover", "{\"leader\": \"" + primary.name() + "\"}")))
+                    .startsWith("200 ");
+
+            assertThat(harness.awaitLeaderOtherThan(primary)).isNotEqualTo(lagging);
         }
     }
 

@@ -200,6 +200,24 @@ public class PoolerIT {
         }
     }
 
+    @Test
+    void aLeaderThatShutsDownWritesItsBuffersBeforeClientsWait() throws Exception {
+        try (ClusterHarness harness = cluster("pooler-checkpoint", "off", 20);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode leader = harness.started().leader();
+            pooler.awaitLeadsTo(leader);
+            harness.execute(leader, "CREATE TABLE dirty AS SELECT generate_series(1, 200000)");
+
+            assertThat(harness.terminate(leader)).isZero();
+
+            // Without an earlier checkpoint, the table leaves hundreds of dirty buffers.
+            assertThat(leader.stateDir().resolve("postmaster.log"))
+                    .content()
+                    .containsPattern("(?s)checkpoint starting: shutdown.*checkpoint complete: wrote \\d{1,2} buffers");
+            pooler.awaitLeadsTo(harness.awaitLeaderOtherThan(leader));
+        }
+    }
+
     /** Returns the pid of the backend. */
     private static int beginTransaction(Connection connection) throws SQLException {
         connection.setAutoCommit(false);
