@@ -530,6 +530,8 @@
               <arg>-parameters</arg>
               <arg>-XDcompilePolicy=simple</arg>
               <arg>--should-stop=ifError=FLOW</arg>
+              <!-- Linking an invokedynamic concatenation takes milliseconds, and a failover runs most of its code for the first time. -->
+              <arg>-XDstringConcat=inline</arg>
               <arg>-Xplugin:ErrorProne ${errorprone.checks} -XepOpt:NullAway:OnlyNullMarked=true -Xep:NullAway:ERROR</arg>
             </compilerArgs>
             <showWarnings>true</showWarnings>

@@ -50,6 +50,16 @@ public final class ConfigChanges {
              ORDER BY seqno NULLS LAST
             """;
 
+    /**
+     * Flushes some WAL if commits are waiting, so that the standbys reply at once. A WAL sender releases commits only on
+     * a reply, which an idle standby sends every 10 s by default. Without the restore point, the transaction would be
+     * empty, and its commit record would wait for wal_writer_delay.
+     */
+    public static final String TRIGGER_STANDBY_REPLY = """
+            SELECT set_config('synchronous_commit', 'local', true), txid_current(), pg_create_restore_point('pgregent')
+              FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' LIMIT 1
+            """;
+
     private final LocalSql sql;
     private final AtomicReference<Map<String, PendingRestart>> loggedPending = new AtomicReference<>(Map.of());
 
@@ -62,7 +72,7 @@ public final class ConfigChanges {
     /** Logs the parameters that a reload will change. {@code former} has the generated file's previous values. */
     public void logChanges(Map<String, String> former, Deadline deadline) throws InterruptedException {
         try {
-            List<Row> rows = sql.run(
+            List<Row> rows = sql.query(
                     "querying the parameters that a reload changes", deadline.atMost(QUERY_TIMEOUT), statement -> {
                         List<Row> found = new ArrayList<>();
                         try (ResultSet row = statement.executeQuery(SQL)) {
@@ -109,12 +119,13 @@ public final class ConfigChanges {
                 statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
     }
 
+    /** Checks that new sessions have these names, and lets the new standbys confirm the commits that are waiting. */
     public void requireStandbyNames(StandbyNames names, Deadline deadline)
             throws PostgresException, InterruptedException {
-        String shown = sql.run(
-                "querying synchronous_standby_names",
-                deadline,
-                statement -> LocalSql.text(statement, "SHOW synchronous_standby_names"));
+        String shown = sql.run("querying synchronous_standby_names", deadline, statement -> {
+            statement.execute(TRIGGER_STANDBY_REPLY);
+            return LocalSql.text(statement, "SHOW synchronous_standby_names");
+        });
         if (!StandbyNames.parse(shown).equals(names)) {
             throw new PostgresException("synchronous_standby_names is still '" + shown
                     + "' after a reload: check pg_file_settings for errors, and the server's command line");

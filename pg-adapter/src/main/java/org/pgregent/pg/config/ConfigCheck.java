@@ -57,7 +57,7 @@ public final class ConfigCheck {
                 List.of(programs.find("postgres").toString(), "-D", dataDir.toString(), "--config-file=" + file));
         command.addAll(LOG_OPTIONS);
         command.addAll(List.of("-C", "port"));
-        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline);
+        Commands.Result result = Commands.runChildless(command, deadline);
         if (result.isSuccess()) {
             return List.of();
         }

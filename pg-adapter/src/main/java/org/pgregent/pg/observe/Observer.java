@@ -99,8 +99,10 @@ public final class Observer {
         if (dataDir == DataDir.INTERRUPTED) {
             errors.add(dataDirectory.interruptedCloneMessage());
         }
-        Optional<ProcFs.Stat> postmaster = process.postmaster();
-        boolean orphans = postmaster.isEmpty() && process.isAnyAlive();
+        // Without a postmaster, each of these calls scans /proc. For a stopped server, the first is enough.
+        boolean alive = process.isAnyAlive();
+        Optional<ProcFs.Stat> postmaster = alive ? process.postmaster() : Optional.empty();
+        boolean orphans = alive && postmaster.isEmpty() && process.isAnyAlive();
         if (orphans) {
             errors.add("there is no postmaster, but its child processes are still running or cannot be inspected");
         }

@@ -11,6 +11,7 @@ import java.util.Objects;
 import java.util.Set;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.ProcFs;
@@ -35,15 +36,6 @@ public final class WalSenders {
                    r.flush_lsn > '%s'
             FROM pg_stat_get_activity(NULL) a LEFT JOIN pg_stat_get_wal_senders() r USING (pid)
             WHERE r.sync_priority > 0 AND NOT pg_is_in_recovery() OR %b AND a.backend_type = 'checkpointer'
-            """;
-
-    /**
-     * Commits an empty transaction asynchronously, so that the standbys receive WAL and reply at once. A WAL sender
-     * releases waiting commits only on a reply, which an idle standby sends only every 10 s by default.
-     */
-    private static final String TRIGGER_STANDBY_REPLY = """
-            SELECT set_config('synchronous_commit', 'off', true), txid_current()
-            FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1
             """;
 
     static final String LOWERED = """
@@ -78,7 +70,7 @@ public final class WalSenders {
                     statement, "SELECT CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END");
             awaitProcesses(statement, PROCESSES_TO_RELOAD.formatted(end, checkpointerToo), deadline);
             if (!end.equals("0/0")) {
-                statement.execute(TRIGGER_STANDBY_REPLY);
+                statement.execute(ConfigChanges.TRIGGER_STANDBY_REPLY);
                 warnAboutOverrides(statement);
             }
             return null;

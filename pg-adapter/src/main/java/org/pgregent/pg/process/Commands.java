@@ -81,6 +81,23 @@ public final class Commands {
             Deadline deadline,
             Consumer<String> onLine)
             throws PostgresException, InterruptedException {
+        return run(command, environment, input, deadline, onLine, true);
+    }
+
+    /** Runs a program that leaves no child process. That saves a scan of /proc, which is slow with many backends. */
+    public static Result runChildless(List<String> command, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        return run(command, C_LOCALE, "", deadline, line -> {}, false);
+    }
+
+    private static Result run(
+            List<String> command,
+            Map<String, String> environment,
+            String input,
+            Deadline deadline,
+            Consumer<String> onLine,
+            boolean mayLeaveChildren)
+            throws PostgresException, InterruptedException {
         String name = Path.of(command.get(0)).getFileName().toString();
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted before " + name + " was started");
@@ -115,7 +132,9 @@ public final class Commands {
             }
             return new Result(name, process.exitValue(), output.lines());
         } finally {
-            killSessionAndWait(process);
+            if (mayLeaveChildren || process.isAlive()) {
+                killSessionAndWait(process);
+            }
         }
     }
 

@@ -117,7 +117,7 @@ public final class ControlData {
         if (cached == null || content.length == 0 || !Arrays.equals(content, cachedContent)) {
             List<String> command = List.of(programs.find("pg_controldata").toString(), dataDir.toString());
             cached = Listing.parse(
-                    Commands.run(command, Commands.C_LOCALE, deadline).orThrow().lines());
+                    Commands.runChildless(command, deadline).orThrow().lines());
             // If the file has changed meanwhile, it is unknown which version the program has read.
             cachedContent = Arrays.equals(content, content()) ? content : new byte[0];
         }

@@ -21,6 +21,7 @@ public final class PgProcess implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PgProcess.class);
     private static final Duration POLL = Duration.ofMillis(20);
+    private static final Duration EXIT_POLL = Duration.ofMillis(5);
 
     /** How long an immediate shutdown may take before SIGKILL. The postmaster itself kills its children after 5 s. */
     private static final Duration QUIT_TIMEOUT = Duration.ofSeconds(6);
@@ -291,7 +292,7 @@ public final class PgProcess implements AutoCloseable {
             if (deadline.hasPassed()) {
                 return false;
             }
-            deadline.pause(POLL);
+            deadline.pause(EXIT_POLL);
         }
         return true;
     }
@@ -310,7 +311,7 @@ public final class PgProcess implements AutoCloseable {
             return;
         }
         List<String> command = List.of(programs.find("pg_ctl").toString(), "kill", name, Long.toString(process.pid()));
-        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline);
+        Commands.Result result = Commands.runChildless(command, deadline);
         if (ProcFs.isAlive(process)) {
             result.orThrow();
         }
