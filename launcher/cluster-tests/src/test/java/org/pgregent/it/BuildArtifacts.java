@@ -24,9 +24,14 @@ final class BuildArtifacts {
      * next to the jar if it exists, otherwise the script in the source tree.
      */
     static Path command(String name) {
-        Path installed = jar().resolveSibling("bin").resolve(name);
+        return shipped("bin/" + name);
+    }
+
+    /** Returns the named file or directory next to the jar, as in an unpacked release, or else in the source tree. */
+    static Path shipped(String name) {
+        Path installed = jar().resolveSibling(name);
         return Files.exists(installed)
                 ? installed
-                : Path.of("../../bin", name).toAbsolutePath().normalize();
+                : Path.of("../..", name).toAbsolutePath().normalize();
     }
 }

@@ -28,7 +28,7 @@ final class DocPage {
     private final Map<String, String> replacements = new LinkedHashMap<>();
 
     DocPage(String name, Path directory) throws IOException {
-        this.text = Files.readString(Path.of("../../docs", name));
+        this.text = Files.readString(BuildArtifacts.shipped("docs").resolve(name));
         this.directory = directory;
     }
 

@@ -35,7 +35,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             mount --bind -o ro "$2" /mnt/program
             mount --bind "$3" /mnt/shared
             mount --bind "$3/repository" /var/lib/pgbackrest
-            cp -r ../../examples/pgbackrest /mnt/examples
+            cp -r "$4/pgbackrest" /mnt/examples
             for directory in /tmp /run /var/lib/postgresql /var/log/pgbackrest /etc/postgresql; do
                 mount -t tmpfs none $directory
             done
@@ -102,6 +102,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             command.addAll(List.of("unshare --mount --uts --ipc --pid --fork --mount-proc bash -ec".split(" ")));
             Path program = BuildArtifacts.command("regent").getParent().getParent();
             command.addAll(List.of(BOOT, "boot", name, program.toString(), directory.toString()));
+            command.add(BuildArtifacts.shipped("examples").toString());
             holder = new ProcessBuilder(command)
                     .redirectError(ProcessBuilder.Redirect.INHERIT)
                     .start();

@@ -86,7 +86,7 @@ final class IsolatedMachine {
         builder.environment()
                 .put("PROGRAM", BuildArtifacts.command("regent").getParent().toString());
         builder.environment()
-                .put("EXAMPLES", Path.of("../../examples").toRealPath().toString());
+                .put("EXAMPLES", BuildArtifacts.shipped("examples").toRealPath().toString());
         holder = builder.start();
         assertThat(holder.getInputStream().read()).as("the start of " + name).isEqualTo('\n');
         init = holder.children().findFirst().orElseThrow().pid();

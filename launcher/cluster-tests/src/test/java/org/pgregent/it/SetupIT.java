@@ -307,7 +307,10 @@ class SetupIT {
         n1.sql("ALTER SYSTEM RESET synchronous_standby_names");
         n1.sql("SELECT pg_reload_conf()");
 
-        SetupProcess init = n1.regent("", "init", "--adopt", "--yes");
+        String adopt = new DocPage("getting-started.md", root)
+                .with("^sudo regent init ", "")
+                .block("--adopt");
+        SetupProcess init = n1.regent("", "init", (adopt.strip() + " --yes").split(" "));
         SetupProcess standby = n2.join(init.token());
         SetupProcess witness = n3.join(init.token(), "--witness");
         assertThat(init.succeeds()).contains("n1 primary", "n2 standby", "n3 witness", "loss of one machine");
@@ -327,6 +330,9 @@ class SetupIT {
                 .containsPattern("(?m)^manual");
         assertThat(n2.base.resolve("main/PG_VERSION")).exists();
         assertThat(n3.etc.resolve("node.yml")).content().doesNotContain("password");
+        SetupProcess health = n3.ctl("health");
+        health.process().waitFor();
+        assertThat(health.text()).contains("If the primary fails now");
         assertThat(n2.ctl("switchover", "--candidate", "n2", "--force").succeeds())
                 .contains("Successfully");
         SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication")

@@ -66,15 +66,15 @@ class SetupInContainersIT {
 
     @Test
     void threeCommandsCreateAClusterThatSurvivesALostMachineANewOneAndAnUpgrade() throws Exception {
-        // n4 is needed later, but Docker would then give it the address of the killed n1.
+        // n4 is needed later, but Docker would then give it the address of the killed machine.
         for (String name : List.of("n1", "n2", "n3", "n4")) {
             boot(name);
         }
         on("n1", "systemctl start pgregent").exitsWith(1);
 
         long began = System.nanoTime();
-        SetupProcess init = on("n1", "regent init --nodes 3");
-        SetupProcess second = on("n2", "regent join " + init.token());
+        SetupProcess init = on("n1", printed("--nodes"));
+        SetupProcess second = on("n2", printed("regent join").replace("regent1-…", init.token()));
         SetupProcess third = on("n3", "regent join --yes " + init.token());
         System.out.println(init.succeeds());
         on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"")
@@ -105,33 +105,56 @@ class SetupInContainersIT {
                 "MEASURED without commits after a standby's machine was lost: %.1f s%n", longestWait.get() / 1e9);
         assertThat(primaryStart(url, password)).isEqualTo(first);
 
+        // In the worst case, the primary's machine also has the ZooKeeper leader.
+        String lost = leadsZooKeeper("n1") ? "n1" : leadsZooKeeper("n2") ? "n2" : "n3";
+        String one = lost.equals("n2") ? "n1" : "n2";
+        String other = lost.equals("n3") ? "n1" : "n3";
+        if (!lost.equals("n1")) {
+            on("n1", printed("switchover") + " --force --candidate " + lost).succeeds();
+        }
+        String standbys =
+                "su - postgres -c \"psql -XAtc 'SELECT sync_state FROM pg_stat_replication'\" | grep -c quorum | grep -x 2";
+        SetupProcess.await(
+                "both standbys to follow " + lost,
+                () -> on(lost, standbys).process().waitFor() == 0);
+        awaitTwoSynchronousStandbys(lost);
+        awaitMoreRows();
+        assertThat(leadsZooKeeper(lost)).as("%s leads ZooKeeper", lost).isTrue();
+
         // A machine that loses power closes no connection.
-        System.out.println("MEASURED the primary's machine has the ZooKeeper leader: " + leadsZooKeeper("n1"));
         longestWait.set(0);
-        docker("network", "disconnect", network, network + "n1").succeeds();
-        docker("kill", network + "n1").succeeds();
+        docker("network", "disconnect", network, network + lost).succeeds();
+        docker("kill", network + lost).succeeds();
         awaitMoreRows();
         System.out.printf(
-                "MEASURED without commits after the primary's machine was killed: %.1f s%n", longestWait.get() / 1e9);
+                "MEASURED without commits after the machine of the primary and ZooKeeper leader was killed: %.1f s%n",
+                longestWait.get() / 1e9);
 
         String primary = primaryStart(url, password);
         errors.set(0);
+        SetupProcess.await("a running leader, and " + lost + "'s key to expire", () -> {
+            String members = on(other, "regentctl list || true").succeeds();
+            return members.matches("(?s).*Leader\\W+running.*") && !members.contains("| " + lost + " ");
+        });
+        on(other, "echo y | " + printed("remove-node").replace("NAME", lost)).succeeds();
+        on(one, printed("refresh")).succeeds();
         // n4 joins under a host name that no reverse lookup returns.
-        SetupProcess invite = on("n2", "regent invite");
+        SetupProcess invite = on(one, printed("invite"));
         assertThat(on("n4", "echo " + invite.token() + " | regent join --yes --address n4.example")
                         .succeeds())
-                .contains("n1 DOWN", "n4 standby");
+                .contains("n4 standby")
+                .doesNotContain(lost + " DOWN");
         invite.succeeds();
-        on("n3", "regentctl remove-node n1 --force").succeeds();
-        assertThat(on("n2", "regent refresh && regent renew").succeeds())
-                .contains("n2", "n3", "n4")
-                .doesNotContain("n1,");
+        assertThat(on(other, printed("refresh")).succeeds())
+                .contains(one, other, "n4")
+                .doesNotContain(lost + ",");
+        on(one, "regent renew").succeeds();
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
-        System.out.println("MEASURED client errors while a node was added and one removed: " + errors.getAndSet(0));
+        System.out.println("MEASURED client errors while a node was removed and one added: " + errors.getAndSet(0));
 
-        on("n2", "regentctl pause --wait").succeeds();
-        for (String name : List.of("n2", "n3", "n4")) {
+        on(one, "regentctl pause --wait").succeeds();
+        for (String name : List.of(one, other, "n4")) {
             String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
             assertThat(on(name, "dpkg -i /pgregent.deb").succeeds())
                     .contains("pause --wait", "systemctl restart pgregent");
@@ -141,8 +164,8 @@ class SetupInContainersIT {
             SetupProcess.await("only the pause to be reported", () -> health(name)
                     .matches("If the primary .*\\s+WARNING: The cluster is paused.*\\s*"));
         }
-        on("n2", "regentctl resume --wait").succeeds();
-        awaitTwoSynchronousStandbys("n2");
+        on(one, "regentctl resume --wait").succeeds();
+        awaitTwoSynchronousStandbys(one);
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println(
@@ -157,6 +180,15 @@ class SetupInContainersIT {
             }
         }
         assertThat(acknowledged).allMatch(stored::contains);
+        assertThat(errors).as("client errors during the upgrade").hasValue(0);
+    }
+
+    /** Returns the page's command that contains the fragment, without sudo, which the containers lack. */
+    private String printed(String fragment) throws IOException {
+        return new DocPage("getting-started.md", directory)
+                .with("sudo ", "")
+                .block(fragment)
+                .strip();
     }
 
     /** Only the ZooKeeper leader listens on port 2888 (0B48). */

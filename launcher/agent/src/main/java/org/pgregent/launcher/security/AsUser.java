@@ -70,8 +70,11 @@ public final class AsUser {
         return run(command, input);
     }
 
+    /** Runs a short command in a new session, so that it cannot use root's terminal. Ctrl-C does not reach it. */
     public Result run(List<String> command, byte[] input) throws IOException, InterruptedException {
-        return execute(prefix(command), input);
+        List<String> detached = new ArrayList<>(List.of("setsid", "--wait"));
+        detached.addAll(prefix(command));
+        return execute(detached, input);
     }
 
     public boolean can(String test, Path path) throws IOException, InterruptedException {

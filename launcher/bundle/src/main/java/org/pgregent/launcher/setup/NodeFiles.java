@@ -118,6 +118,8 @@ final class NodeFiles {
         embedded.putAll(ordered("cacert", ca, "cert", certificate, "key", key));
         document.put("zookeeper", Map.of("embedded", embedded));
         if (node.witness()) {
+            // On other nodes, regentctl uses restapi.cafile.
+            document.put("ctl", Map.of("cacert", ca));
             return document;
         }
         String rest = node.at(Node.REST_PORT).toString();

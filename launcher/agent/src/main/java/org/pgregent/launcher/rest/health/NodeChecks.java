@@ -96,7 +96,7 @@ public final class NodeChecks {
                 version = Optional.of(server.version());
                 server.certificate().map(dataDir::resolve).ifPresent(certificates::add);
                 archive(name, server).ifPresent(findings::add);
-                replay(cycle.get(), server.delaysReplay()).ifPresent(findings::add);
+                replay(name, cycle.get(), server.delaysReplay()).ifPresent(findings::add);
                 server.untrustedPlugins()
                         .ifPresent(plugins -> findings.add(warning(
                                 Check.SLOT,
@@ -217,7 +217,7 @@ public final class NodeChecks {
     }
 
     /** Compares only positions from one query. Those in the DCS are up to loop_wait old, which would look like lag. */
-    private static Map<String, Long> lagging(Cycle cycle) {
+    static Map<String, Long> lagging(Cycle cycle) {
         Map<String, Long> lagging = new TreeMap<>();
         Lsn position = cycle.node().postgres().wal().position().orElse(Lsn.ZERO);
         for (PostgresView.Replica standby : cycle.node().postgres().replicas()) {
@@ -254,7 +254,7 @@ public final class NodeChecks {
         return Math.max(LAG_MIN, cycle.settings().maximumLagOnFailover());
     }
 
-    private Optional<Finding> replay(Cycle cycle, boolean delaysReplay) {
+    static Optional<Finding> replay(NodeName name, Cycle cycle, boolean delaysReplay) {
         PostgresView.Wal wal = cycle.node().postgres().wal();
         if (wal.replayPaused()) {
             return Optional.of(warning(
