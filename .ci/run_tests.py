@@ -26,14 +26,14 @@ import xml.etree.ElementTree as xml
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 # The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
-SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
+SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT", "SetupInContainersIT", "SetupIT", "PoolerIT",
            "EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
            "KubernetesContractIT"]
 
 # These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 
-# These classes build the whole project from scratch.
+# These classes build the whole project from scratch, and need a core each.
 BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "ReleaseInContainersIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
@@ -83,9 +83,9 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
-        # With a Kubernetes node or a build from scratch, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
+        # With a Kubernetes node, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
-        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple in BUILDS
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -186,13 +186,15 @@ class Workplace:
         os.chmod(path, mode)
         return path
 
-    def install_program(self):
+    def install_program(self, archive):
         """Installs the program like the Debian package, with the class data archives, which halve the startup time."""
         os.makedirs(os.path.join(self.program, "bin"))
         for source, target in (("launcher/target/pgregent.jar", "pgregent.jar"), ("bin/regent", "bin/regent"),
                                ("bin/regentctl", "bin/regentctl")):
             shutil.copy(os.path.join(ROOT, source), os.path.join(self.program, target))
             os.chmod(os.path.join(self.program, target), 0o755)
+        if archive:
+            subprocess.run(["tar", "-xf", archive, "--strip-components=1", "-C", self.program], check=True)
         for command in (["bin/regent", "--version"], ["bin/regentctl", "internal-warm-up"]):
             subprocess.run(command, cwd=self.program, check=True, stdout=subprocess.DEVNULL)
         for _, _, files in os.walk(self.program):
@@ -308,6 +310,7 @@ def main():
     parser.add_argument("--suite", action="append", choices=SUITES)
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 2))
     parser.add_argument("--no-build", action="store_true")
+    parser.add_argument("--release")
     parser.add_argument("names", nargs="*")
     wanted = parser.parse_args()
     began, since = time.monotonic(), time.time()
@@ -341,9 +344,12 @@ def main():
         place = Workplace()
         pool = concurrent.futures.ThreadPoolExecutor(wanted.jobs)
         try:
-            place.install_program()
-            together = [test for test in tests if not test.runs_alone]
+            place.install_program(wanted.release)
+            together = [test for test in tests if not test.runs_alone and test.simple not in BUILDS]
             outcomes = list(pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), together))
+            pool = concurrent.futures.ThreadPoolExecutor(max(1, wanted.jobs // 2))
+            builds = [test for test in tests if test.simple in BUILDS]
+            outcomes += pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), builds)
             outcomes += [run_patiently(test, place, ttl, stalls, repeated) for test in tests if test.runs_alone]
         except KeyboardInterrupt:
             pool.shutdown(wait=False, cancel_futures=True)
