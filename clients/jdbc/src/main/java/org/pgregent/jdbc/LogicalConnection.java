@@ -75,6 +75,12 @@ final class LogicalConnection {
     /** Whether that transaction may have been committed by one of its statements. */
     private boolean inDoubt;
 
+    /** Whether a commit has reported the lost transaction, so that repeating the commit must fail too. */
+    private boolean commitFailed;
+
+    /** The thread that last used the session. */
+    private volatile @Nullable Thread lastThread;
+
     private volatile @Nullable Session session;
     private volatile boolean closed;
 
@@ -206,7 +212,11 @@ final class LogicalConnection {
 
     private @Nullable Object commit(Call call) throws SQLException {
         Session current = liveSession();
-        if (aborted) {
+        // A pool calls setAutoCommit after a failed commit, and that must succeed.
+        boolean repeated =
+                commitFailed && call.name().equals("commit") && (current == null || !current.inTransaction());
+        commitFailed = aborted || repeated;
+        if (commitFailed) {
             aborted = false;
             throw outcome(null);
         }
@@ -219,6 +229,7 @@ final class LogicalConnection {
         } catch (SQLTransactionRollbackException e) {
             LOG.log(Level.DEBUG, "The connection was lost during a rollback, which has the same effect", e);
         }
+        commitFailed = false;
         aborted = false;
         return null;
     }
@@ -248,7 +259,9 @@ final class LogicalConnection {
         lock.lock();
         boolean wasOpen = current.inTransaction();
         try {
+            lastThread = Thread.currentThread();
             if (effect == Effect.STATEMENT) {
+                commitFailed = false;
                 state.before(sql);
             }
             return work.run(current);
@@ -262,6 +275,7 @@ final class LogicalConnection {
                 throw new LostWhileIdle(current.address, e);
             }
             aborted = effect != Effect.COMMIT && (wasOpen || !autoCommit);
+            commitFailed = effect == Effect.COMMIT;
             boolean mayHaveCommitted = effect == Effect.COMMIT
                     || effect == Effect.STATEMENT && (sql.mayCommit() || autoCommit && !wasOpen);
             inDoubt = mayHaveCommitted && !router.standbys;
@@ -301,8 +315,10 @@ final class LogicalConnection {
     private @Nullable Session liveSession() {
         Session current = session;
         if (current != null && current.isClosed()) {
-            aborted |= current.inTransaction();
-            inDoubt = false;
+            if (current.inTransaction()) {
+                aborted = true;
+                inDoubt = false;
+            }
             session = null;
         }
         return session;
@@ -333,7 +349,7 @@ final class LogicalConnection {
                                 + "); open a new connection",
                         "08003");
             }
-            String address = router.await(deadline, failure);
+            String address = router.await(deadline, failure, router.drainAwaitsCurrentThread());
             try {
                 // A session that was kept for its state may have been lost during the wait.
                 if (liveSession() == null && state.obstacles().isEmpty()) {
@@ -376,7 +392,18 @@ final class LogicalConnection {
 
     private boolean mustRelease(Session current) {
         return router.mustLeave(current.address)
-                || router.draining() && (busyStatements.isEmpty() || !current.locked || router.drainingFor(GRACE));
+                || router.draining()
+                        && (busyStatements.isEmpty() || !current.locked || router.drainingFor(GRACE))
+                        && !router.drainAwaitsCurrentThread();
+    }
+
+    /** Returns whether the current thread has an open transaction here that holds the drain lock. */
+    boolean delaysDrainInCurrentThread() {
+        if (!Thread.currentThread().equals(lastThread)) {
+            return false;
+        }
+        Session current = session;
+        return current != null && current.locked && !current.isClosed() && current.inTransaction();
     }
 
     /** Saves the state of an idle session and closes it. One that cannot move is kept, in case the drain is abandoned. */

@@ -61,6 +61,18 @@ final class LogicalStatement {
     }
 
     private @Nullable Object handle(Call call) throws SQLException {
+        try {
+            return dispatch(call);
+        } catch (SQLException e) {
+            // The application adds the rows again when it repeats the transaction.
+            if ("40001".equals(e.getSQLState()) || "08007".equals(e.getSQLState())) {
+                clearBatch();
+            }
+            throw e;
+        }
+    }
+
+    private @Nullable Object dispatch(Call call) throws SQLException {
         String name = call.name();
         if (name.startsWith("execute")) {
             return execute(call);
@@ -160,9 +172,12 @@ final class LogicalStatement {
         return null;
     }
 
-    private void clearBatch() {
+    private void clearBatch() throws SQLException {
         batch.clear();
         batched = Sql.NONE;
+        if (!statement.isClosed()) {
+            statement.clearBatch();
+        }
     }
 
     private @Nullable Object execute(Call call) throws SQLException {
@@ -181,9 +196,6 @@ final class LogicalStatement {
         } finally {
             if (isBatch) {
                 clearBatch();
-                if (!statement.isClosed()) {
-                    statement.clearBatch();
-                }
             }
         }
     }
@@ -200,7 +212,7 @@ final class LogicalStatement {
             }
             throw new SQLException(
                     "the connection has moved to another server, and the batch has a parameter that cannot be set again,"
-                            + " such as a stream; clear the batch and repeat the transaction",
+                            + " such as a stream; roll back and repeat the transaction",
                     "40001");
         }
         Statement next = (Statement) Objects.requireNonNull(creation.on(current.connection));

@@ -85,6 +85,11 @@ final class Router {
         return !standbys && servers.topology().draining(System.nanoTime());
     }
 
+    /** Returns whether a drain would wait for a transaction of this thread, so the thread must not wait for it. */
+    boolean drainAwaitsCurrentThread() {
+        return connections.stream().anyMatch(LogicalConnection::delaysDrainInCurrentThread);
+    }
+
     boolean drainingFor(Duration time) {
         return draining() && System.nanoTime() - servers.topology().drainStart().orElse(0) > time.toNanos();
     }
@@ -121,8 +126,9 @@ final class Router {
      * Blocks until no drain is in progress and a server is available, and returns its address.
      *
      * @param failure the error of the caller's previous attempt, which is repeated only after a pause
+     * @param ignoreDrain whether to return a server even during a drain
      */
-    synchronized String await(long deadline, @Nullable SQLException failure) throws SQLException {
+    synchronized String await(long deadline, @Nullable SQLException failure, boolean ignoreDrain) throws SQLException {
         if (subscription == null && !closed) {
             subscription = cluster.observe(this::refresh);
             threads.execute(this::maintainConnections);
@@ -139,7 +145,7 @@ final class Router {
                     throw timeout(failure);
                 } else if (targets.isEmpty()) {
                     throwRejection(start);
-                } else if (!draining() && now - earliest >= 0) {
+                } else if ((ignoreDrain || !draining()) && now - earliest >= 0) {
                     return targets.get(Math.floorMod(turn.getAndIncrement(), targets.size()));
                 }
                 wait(RECONNECT_MILLIS);

@@ -92,7 +92,10 @@ final class SessionState {
         return locked;
     }
 
-    /** Applies the settings to a new session, which must be in autocommit mode. */
+    /**
+     * Applies the settings to a new session, which must be in autocommit mode. A value that equals the default is set
+     * too if the user may do so, because the next {@link #read} would otherwise miss it.
+     */
     void restore(Connection connection) throws SQLException {
         if (settings.isEmpty()) {
             return;
@@ -100,6 +103,8 @@ final class SessionState {
         try (PreparedStatement set = connection.prepareStatement("""
                 select pg_catalog.set_config(name, value, false) from unnest(?::text[], ?::text[]) s (name, value)
                  where current_setting(name, true) is distinct from value
+                    or name in (select p.name from pg_catalog.pg_settings p where context = 'user'
+                                    or context = 'superuser' and current_setting('is_superuser')::boolean)
                 """)) {
             set.setObject(1, settings.keySet().toArray(String[]::new));
             set.setObject(2, settings.values().toArray(String[]::new));

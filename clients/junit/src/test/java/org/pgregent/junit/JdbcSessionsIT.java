@@ -27,6 +27,7 @@ import org.pgregent.jdbc.ClusterException;
 import org.pgregent.jdbc.RegentDataSource;
 import org.postgresql.PGConnection;
 import org.postgresql.core.BaseConnection;
+import org.postgresql.jdbc.PgStatement;
 
 /** Tests what a connection of the JDBC library keeps and reports when it loses its session. */
 @Tag("long")
@@ -80,6 +81,11 @@ class JdbcSessionsIT {
             assertThat(query(superuser, "SELECT pg_terminate_backend(" + pid + ", 180000)"))
                     .isEqualTo("t");
         }
+    }
+
+    /** Closes the socket, as the data source does when a server is lost. */
+    private static void abortSocket(Connection connection) throws SQLException {
+        connection.unwrap(BaseConnection.class).getQueryExecutor().abort();
     }
 
     /** Opens a connection after the event streams have been established, so that it takes part in drains. */
@@ -260,6 +266,94 @@ class JdbcSessionsIT {
 
             assertThat(query(connection, "SELECT count(*) FROM outcomes")).isEqualTo("1");
             assertThat(query(connection, "SHOW work_mem")).isEqualTo("7MB");
+        }
+    }
+
+    @Test
+    void aRepeatedTransactionDoesNotInheritTheLostBatch() throws Exception {
+        try (Connection connection = asApp("secret").getConnection();
+                PreparedStatement insert = connection.prepareStatement("INSERT INTO batched VALUES (?)")) {
+            query(connection, "CREATE TABLE batched (i int)");
+            connection.setAutoCommit(false);
+            query(connection, "SELECT 1");
+            insert.setInt(1, 1);
+            insert.addBatch();
+            abortSocket(connection);
+            assertFails("40001", "rolled back", () -> insert.setInt(1, 2));
+            connection.rollback();
+
+            insert.setInt(1, 1);
+            insert.addBatch();
+            assertThat(insert.executeBatch()).containsExactly(1);
+        }
+    }
+
+    @Test
+    void aRepeatedCommitFailsLikeTheFirst() throws Exception {
+        try (Connection connection = asApp("secret").getConnection()) {
+            connection.setAutoCommit(false);
+            query(connection, "SELECT 1");
+            abortSocket(connection);
+            assertFails("40001", "rolled back", connection::commit);
+            assertFails("40001", "rolled back", connection::commit);
+            connection.rollback();
+            connection.commit();
+
+            query(connection, "SELECT 1");
+            terminate(connection);
+            assertFails("08007", "check whether", connection::commit);
+            assertFails("08007", "check whether", connection::commit);
+            connection.setAutoCommit(true);
+        }
+    }
+
+    @Test
+    void aCommitStaysInDoubtWhenTheNextSessionIsClosed() throws Exception {
+        try (Connection connection = asApp("secret").getConnection()) {
+            connection.setAutoCommit(false);
+            terminate(connection);
+            assertFails("08007", "check whether", () -> query(connection, "COMMIT"));
+            try (Statement next = connection.createStatement()) {
+                abortSocket(next.unwrap(PgStatement.class).getConnection());
+            }
+            assertFails("08007", "check whether", connection::commit);
+            connection.rollback();
+        }
+    }
+
+    @Test
+    void aSettingThatEqualsTheDefaultSurvivesTwoMoves() throws Exception {
+        try (Connection connection = asApp("secret").getConnection()) {
+            query(connection, "SET enable_sort = on");
+            abortSocket(connection);
+            query(connection, "SET work_mem = '7MB'; ALTER ROLE app SET enable_sort = off");
+            abortSocket(connection);
+            String restored = query(connection, "SHOW enable_sort");
+            query(connection, "ALTER ROLE app RESET enable_sort");
+            assertThat(restored).isEqualTo("on");
+        }
+    }
+
+    @Test
+    void aNestedTransactionDoesNotPreventTheSwitchover() throws Exception {
+        DataSource source = asApp("secret");
+        try (Connection outer = cooperating(source);
+                Connection inner = cooperating(source)) {
+            outer.setAutoCommit(false);
+            String port = query(outer, PORT);
+            BaseConnection idle = inner.unwrap(BaseConnection.class);
+            FutureTask<?> switchover = new FutureTask<>(pg::switchover);
+            new Thread(switchover).start();
+            while (!idle.isClosed() && !switchover.isDone()) {
+                Thread.sleep(5);
+            }
+
+            assertThat(query(inner, DRAIN_LOCKS + " AND pid = pg_backend_pid()"))
+                    .isEqualTo("1");
+            outer.commit();
+
+            switchover.get();
+            assertThat(query(inner, PORT)).isNotEqualTo(port);
         }
     }
 
