@@ -69,7 +69,8 @@ final class OperatorMistakes {
         dataIsThere &= cluster.nodes().stream()
                 .map(SimNode::postgres)
                 .allMatch(pg -> pg.recordedCluster.isPresent() || pg.dataDir != DataDir.EMPTY);
-        if (cluster.ledger().hadLeader()
+        // A cluster that has never accepted a write has nothing to lose, so a second bootstrap would be no violation.
+        if (cluster.ledger().acknowledgedCount() > 0
                 && dataIsThere
                 && !cluster.operator().isPaused()
                 && !cluster.otherSite().isMoving()) {
