@@ -177,7 +177,12 @@ public record ClusterView(
 
     /** Whether the DCS has no keys of an existing cluster: the cluster is new, or the DCS lost its data. */
     public boolean isBlank() {
-        return initialize.isEmpty() && leader.isEmpty() && config.isEmpty() && status.isEmpty() && history.isEmpty();
+        return initialize.isEmpty() && hasNoKeysOfALeader();
+    }
+
+    /** After the DCS has lost its data, this stays true when a member has written the /initialize key again. */
+    public boolean hasNoKeysOfALeader() {
+        return leader.isEmpty() && config.isEmpty() && status.isEmpty() && history.isEmpty();
     }
 
     /**

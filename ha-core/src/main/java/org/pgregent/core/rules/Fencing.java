@@ -51,7 +51,8 @@ final class Fencing {
 
     private static boolean dcsWasWiped(Situation s) {
         return s.cluster().reachable()
-                && s.cluster().isBlank()
+                && s.cluster().hasNoKeysOfALeader()
+                && !s.systemIdMismatch()
                 && s.postgres().isPrimary()
                 && s.node().guard().isArmed()
                 && !s.now()

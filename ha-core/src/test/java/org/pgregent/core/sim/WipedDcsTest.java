@@ -19,6 +19,19 @@ class WipedDcsTest {
         cluster.scheduler().close();
     }
 
+    /** The watch wakes the agent before a renewal is due, so it registers the cluster before it misses its lease. */
+    @Test
+    void aHealthyPrimaryKeepsRunning() {
+        standbys();
+        // From here on, the exit of a postmaster violates an invariant.
+        cluster.ledger().settled();
+
+        cluster.faults().mistakes().wipeDcs();
+        runFor(90);
+
+        assertThat(cluster.healthProblem()).isEmpty();
+    }
+
     /**
      * After the DCS lost its data, an empty node must not bootstrap a new cluster if it has seen a member with data,
      * even after that member goes down. Regression test for seed 1006555.

@@ -18,12 +18,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
+import org.pgregent.launcher.demo.Waits;
 
 /**
  * Checks that no split brain occurs if the primary's keys disappear from the DCS while its agent is frozen and its
@@ -50,6 +52,35 @@ class LostKeysIT {
             leaderKeyDeletedDuringARestart(harness, dcs);
             failoverAfterALongOutageInPause(harness, servers, dcs);
             dcsLosesItsDataTwice(harness, dcs);
+        }
+    }
+
+    /** No renewal is due for 100 s, so the agent registers the cluster again before it learns that its lease is gone. */
+    @Test
+    void aHealthyPrimaryKeepsRunningWhenTheDcsLosesItsKeysAndLeases() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("wiped", 1, new LocalCluster.Timers(300, 100, 10))
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            Waits.Condition configured =
+                    () -> etcd.ctl(0, "get", PREFIX + "config").contains("ttl");
+            harness.await("the /config key", configured);
+
+            harness.freezeAgent(primary);
+            for (String lease : etcd.ctl(0, "lease", "list").lines().skip(1).toList()) {
+                etcd.ctl(0, "lease", "revoke", lease);
+            }
+            etcd.ctl(0, "del", "--prefix", PREFIX);
+            harness.thawAgent(primary);
+
+            harness.await(
+                    "the agent's reaction",
+                    () -> configured.holds() || harness.logOf(primary).contains("demoted self"));
+            assertThat(harness.logOf(primary)).doesNotContain("demoted self");
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
         }
     }
 
