@@ -192,9 +192,14 @@ public final class Agent implements AutoCloseable {
             // Start the HA rules' timers now, so that the wait for the DCS at agent startup does not count.
             memory = Memory.startingAt(ports.clock().monotonicNanos());
         }
+        // Until the members have accepted this primary, the lease is the limit. It may just have been replaced by a
+        // shorter one.
+        Duration byLease = cycleTimeLimit();
         budget.begin(
                 settings,
-                failsafe.cycleTimeLimit(settings.ttl(), budget.isSlow()).orElseGet(this::cycleTimeLimit));
+                failsafe.cycleTimeLimit(settings.ttl(), budget.isSlow())
+                        .filter(limit -> failsafe.right().exists() || limit.compareTo(byLease) < 0)
+                        .orElse(byLease));
         ClusterView cluster = clusterAtPeerQuery.orElseGet(this::renewAndRead);
         readSettings(cluster);
         NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()), true);

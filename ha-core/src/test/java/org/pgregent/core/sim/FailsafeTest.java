@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -214,12 +215,40 @@ class FailsafeTest {
     }
 
     /**
-     * The DCS loses its data after a failsafe request. The primary acquires the leader key with a new lease, whose first
+     * The DCS loses its data. The primary acquires the leader key with a new lease, whose first
      * renewal times out. The guard must still get the new deadline, or it would kill the healthy primary at the old one.
      */
     @Test
     void theGuardGetsTheDeadlineOfANewLeaseAlthoughItsRenewalFails() {
-        assertThat(SimulationTest.of(1_234_006_242).run().violation()).isEmpty();
+        cutOffAfter(
+                () -> {
+                    cut(leader, cluster.network().dcs(), 6);
+                    cluster.faults().mistakes().wipeDcs();
+                },
+                "acquiring the leader key");
+    }
+
+    /** The guard has the shorter deadline before the key has moved, so the HA cycles must end in time for it. */
+    @Test
+    void theDcsFailsWhileTheKeyMovesToAShorterLease() {
+        cutOffAfter(() -> cluster.operator().changeTtl(20), "requesting a new lease");
+    }
+
+    /** Cuts the primary off at each of the DCS requests that follow a decision. An invariant fails if the guard has to stop it. */
+    private void cutOffAfter(Runnable change, String decision) {
+        IntStream.range(0, 16)
+                .forEach(millis -> runScenario(Setup.quiet(SEED, MODE, 40, 4, 8, 0), Mutant.NONE, () -> {
+                    replicas.get(0).crashMachine();
+                    change.run();
+                    long limit = in(60);
+                    while (!leader.reports(decision)) {
+                        assertThat(cluster.scheduler().now()).as(decision).isLessThan(limit);
+                        run(0.001);
+                    }
+                    run(millis / 1000.0);
+                    cut(leader, cluster.network().dcs(), 100);
+                    run(60);
+                }));
     }
 
     private void leadWithoutTheKey() {
