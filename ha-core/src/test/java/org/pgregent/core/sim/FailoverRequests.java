@@ -301,7 +301,11 @@ final class FailoverRequests {
         }
         for (SimNode other : cluster.nodes()) {
             PgServer pg = other.postgres();
+            // A candidate whose lease has expired is no member, and the others cannot learn its address.
             boolean available = other.name().equals(candidate.get())
+                    && cluster.dcs()
+                            .text(SimCluster.BASE + "/members/" + other.name())
+                            .isPresent()
                     && !other.isForbidden()
                     && !pg.isUnreadable()
                     && cluster.scheduler().now() - Math.max(pg.unresponsiveUntil, pg.rejectsUntil) > SETTLED

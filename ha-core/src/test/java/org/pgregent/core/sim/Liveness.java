@@ -180,11 +180,14 @@ final class Liveness {
      * elect another leader.
      */
     private boolean followsTheOnlyCandidate(SimNode node, List<SimNode> living) {
+        // After the DCS has lost /config, the agents keep their last settings until a primary writes it again.
         return cluster.syncGuarantee().isActive()
-                && cluster.operator().wantsSynchronousMode()
+                && (cluster.operator().wantsSynchronousMode()
+                        || cluster.dcs().text(SimCluster.BASE + "/config").isEmpty())
                 && cluster.nodes().stream()
                         .anyMatch(leader ->
-                                !living.contains(leader) && node.reports("following a leader (" + leader.name() + ")"));
+                                (!living.contains(leader) || leader.postgres().isUnreadable())
+                                        && node.reports("following a leader (" + leader.name() + ")"));
     }
 
     private static boolean couldReplace(SimNode node, PgServer leader) {
