@@ -87,8 +87,10 @@ final class Drain {
 
     /** Which sessions belong to a pooler is unknown here, so every transaction that outlasted the drain is named. */
     private static List<String> obstacles(Situation s, Optional<String> key, Duration waited) {
-        // A primary that rejects the agent will never list its sessions, and must still be able to stop.
-        if (s.node().clients().sessions().isEmpty() && !s.postgres().rejectsAgent()) {
+        // A primary that hangs or rejects the agent will never list its sessions, and must still be able to stop.
+        if (s.node().clients().sessions().isEmpty()
+                && s.postgres().isPrimary()
+                && !s.postgres().rejectsAgent()) {
             return List.of("PostgreSQL did not list its sessions");
         }
         List<NodeName> poolers = undrainedPoolers(s, key);

@@ -30,7 +30,8 @@ final class Shutdown {
 
     private static final Duration SOON = Duration.ofMillis(50);
 
-    private static final Duration CHECKPOINT_TIMEOUT = Duration.ofMinutes(1);
+    /** A third of Kubernetes' default grace period. No synchronous standby is replaced during this wait. */
+    private static final Duration CHECKPOINT_TIMEOUT = Duration.ofSeconds(10);
 
     private Shutdown() {}
 
@@ -126,22 +127,23 @@ final class Shutdown {
     /** Shortens the shutdown checkpoint, which could otherwise take longer than clients are held. It may fail. */
     private static Optional<Decision> checkpointBeforeDrain(Situation s) {
         if (!Drain.isNeeded(s)
+                || !s.postgres().isPrimary()
                 || s.memory().drain().startedNanos().isPresent()
                 || s.memory().failure(TaskKind.STOP).isPresent()) {
             return Optional.empty();
         }
         String why = "agent shutdown: running a checkpoint before stopping PostgreSQL";
-        Optional<TaskView> recent = s.node()
-                .task()
-                .filter(task -> task.kind() == TaskKind.CHECKPOINT)
-                .filter(task -> s.now()
-                                .since(task.endedNanos().orElse(task.startedNanos()))
-                                .compareTo(CHECKPOINT_TIMEOUT)
-                        < 0);
-        if (recent.isPresent()) {
-            return recent.filter(TaskView::isRunning).flatMap(task -> s.waitBecause(why, RunningTask.SOON));
+        Optional<TaskView> checkpoint = s.node().task().filter(task -> task.kind() == TaskKind.CHECKPOINT);
+        if (s.busy()) {
+            return checkpoint
+                    .filter(task -> s.now().since(task.startedNanos()).compareTo(CHECKPOINT_TIMEOUT) < 0)
+                    .flatMap(task -> s.waitBecause(why, RunningTask.SOON));
         }
-        return s.busy() ? Optional.empty() : s.start(new Action.Checkpoint(), why);
+        boolean recent = checkpoint
+                .flatMap(TaskView::endedNanos)
+                .filter(at -> s.now().since(at).compareTo(s.settings().ttl().multipliedBy(2)) < 0)
+                .isPresent();
+        return recent ? Optional.empty() : s.start(new Action.Checkpoint(), why);
     }
 
     private static Optional<Decision> stopNow(Situation s, int failed) {
