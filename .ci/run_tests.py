@@ -26,14 +26,14 @@ import xml.etree.ElementTree as xml
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 # The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
-SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT", "SetupInContainersIT", "SetupIT", "PoolerIT",
+SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
            "EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
            "KubernetesContractIT"]
 
 # These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 
-# These classes build the whole project from scratch, and need a core each.
+# These classes build the whole project from scratch.
 BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "ReleaseInContainersIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
@@ -83,9 +83,9 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
-        # With a Kubernetes node, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
+        # With a Kubernetes node or a build from scratch, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
-        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple in BUILDS
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -313,6 +313,8 @@ def main():
     parser.add_argument("--release")
     parser.add_argument("names", nargs="*")
     wanted = parser.parse_args()
+    if wanted.release and not os.path.isfile(wanted.release):
+        parser.error(f"{os.path.abspath(wanted.release)} does not exist; bin/release --no-image creates the archive")
     began, since = time.monotonic(), time.time()
     stalls = StallWatch()
     suites = SUITES if wanted.all else wanted.suite or ([] if wanted.names else ["gate"])
@@ -345,11 +347,8 @@ def main():
         pool = concurrent.futures.ThreadPoolExecutor(wanted.jobs)
         try:
             place.install_program(wanted.release)
-            together = [test for test in tests if not test.runs_alone and test.simple not in BUILDS]
+            together = [test for test in tests if not test.runs_alone]
             outcomes = list(pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), together))
-            pool = concurrent.futures.ThreadPoolExecutor(max(1, wanted.jobs // 2))
-            builds = [test for test in tests if test.simple in BUILDS]
-            outcomes += pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), builds)
             outcomes += [run_patiently(test, place, ttl, stalls, repeated) for test in tests if test.runs_alone]
         except KeyboardInterrupt:
             pool.shutdown(wait=False, cancel_futures=True)
