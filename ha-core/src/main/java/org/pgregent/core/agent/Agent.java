@@ -271,14 +271,29 @@ public final class Agent implements AutoCloseable {
         boolean renewed = memory.leader().letsLeaseExpire()
                 ? lease.letExpire(budget.forRenewal())
                 : lease.renewIfDue(settings, leading || lastSeenWritable, budget.isRenewalUrgent(), budget::forRenewal);
-        if (renewed && leading && guard.isArmed()) {
-            guard.arm();
-        }
+
         if (renewed && leading && budget.isSlow()) {
             // Recompute this cycle's time limit from the renewed lease; the old one may be too short to read the DCS.
             budget.begin(settings, lease.left());
         }
-        return clusterReader.read(budget.nextTimeout());
+        Duration timeout = budget.nextTimeout();
+        // A lease outlives a leader key that an operator has deleted, so a renewal alone should not let PostgreSQL
+        // write
+        // for longer. The guard gets the new deadline after the read, unless it cannot wait that long.
+        boolean extend = renewed && leading && guard.isArmed();
+        if (extend && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
+            guard.arm();
+            return clusterReader.read(budget.nextTimeout());
+        }
+        ClusterView cluster = clusterReader.read(timeout);
+        // If the read has failed, this is the last known leader.
+        if (extend
+                && cluster.leader()
+                        .filter(leader -> leader.name().equals(local.name()))
+                        .isPresent()) {
+            guard.arm();
+        }
+        return cluster;
     }
 
     /** Whether the leader key was attached to this node's current lease when the DCS last answered. */

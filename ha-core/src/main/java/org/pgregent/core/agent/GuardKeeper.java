@@ -37,6 +37,11 @@ final class GuardKeeper {
         return acknowledged.isNear(times.stopMargin(), nanos) && !acknowledged.isNear(Duration.ZERO, nanos);
     }
 
+    /** Whether the guard's deadline lets PostgreSQL run until that time without an extension. */
+    boolean canWaitUntil(long nanos) {
+        return acknowledged.covers(lease.view().writeRight(), nanos);
+    }
+
     boolean restart(boolean leads) {
         boolean running = guard.ensure(commandTimeout(Duration.ofSeconds(2)));
         acknowledged = guard.observe();

@@ -2,17 +2,39 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.WriteResult;
 
 /** The DCS loses its data while nodes are down, in synchronous mode. */
 class WipedDcsTest {
 
     private static final long SECOND = 1_000_000_000L;
 
+    private Consumer<SimNode> beforeWrite = node -> {};
+
+    private final Mutant observed = Mutant.ports(
+            "observed",
+            "",
+            "no bug",
+            (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingDcs(ports.dcs()) {
+                @Override
+                public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                        throws DcsException {
+                    beforeWrite.accept(node);
+                    return super.put(key, value, expect, lease, timeout);
+                }
+            }));
+
     private final SimCluster cluster = new SimCluster(
-            Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
+            Setup.quiet(1, "quorum,no-strict,no-failsafe", 30, 10, 10, 0), RealAgent::new, observed, true);
 
     @AfterEach
     void end() {
@@ -111,6 +133,32 @@ class WipedDcsTest {
         runFor(90);
 
         assertThat(cluster.healthProblem()).isEmpty();
+    }
+
+    /** The lease outlives the deleted key, so the agent can renew it once more before it hangs. */
+    @Test
+    void aRenewalWithoutTheLeaderKeyDoesNotExtendTheGuardsDeadline() {
+        standbys();
+        SimNode primary = cluster.primary().orElseThrow();
+        Optional<Long> former = primary.guard().deadlineNanos();
+        while (primary.guard().deadlineNanos().equals(former)) {
+            runFor(1);
+        }
+        SimProcess agent = primary.process().orElseThrow();
+        long now = cluster.scheduler().now();
+        cluster.liveness().disturbedUntil(now + 90 * SECOND);
+        agent.freezeUntil(now + 11 * SECOND);
+        beforeWrite = node -> {
+            if (node == primary) {
+                agent.freezeUntil(now + 90 * SECOND);
+            }
+        };
+
+        cluster.faults().mistakes().deleteLeaderKey();
+        runFor(30);
+
+        assertThat(cluster.dcs().holder()).isEmpty();
+        assertThat(primary.postgres().acceptsWrites()).isFalse();
     }
 
     private List<SimNode> standbys() {

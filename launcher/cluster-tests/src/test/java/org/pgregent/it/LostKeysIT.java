@@ -59,7 +59,7 @@ class LostKeysIT {
     @Test
     void aHealthyPrimaryKeepsRunningWhenTheDcsLosesItsKeysAndLeases() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = ClusterHarness.create("wiped", 1, new LocalCluster.Timers(300, 100, 10))
+                ClusterHarness harness = ClusterHarness.create("wiped", 3, new LocalCluster.Timers(300, 100, 10))
                         .withDcs("etcd3", etcd.section())
                         .started()) {
             DemoNode primary = harness.leader();
@@ -81,6 +81,48 @@ class LostKeysIT {
             assertThat(harness.logOf(primary)).doesNotContain("demoted self");
             assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
                     .isEqualTo(started);
+            for (DemoNode standby : harness.nodesExcept(primary)) {
+                assertThat(harness.isStandby(standby)).isTrue();
+            }
+        }
+    }
+
+    /**
+     * Deleting the keys leaves the primary's lease intact. Its agent renews that lease once more and then hangs, and the
+     * standbys cannot see that the primary still runs.
+     */
+    @Test
+    void aRenewalAfterTheDeletionOfAllKeysCausesNoSplitBrain() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("renewed", 2, new LocalCluster.Timers(80, 1, 12))
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            harness.startWriters();
+            DemoNode old = harness.leader();
+            harness.awaitWritesOn(old, System.nanoTime());
+            String sessions = harness.awaitValue(
+                    old,
+                    "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')");
+            String walSender = harness.awaitValue(old, "SELECT pid FROM pg_stat_replication");
+
+            harness.freezeAgent(old);
+            long frozen = System.nanoTime();
+            // With its sessions stopped, the agent waits for PostgreSQL between reading the keys and writing them
+            // again.
+            ClusterHarness.run(
+                    "bash", "-c", "kill -STOP " + harness.postmasterPid(old).orElseThrow() + " " + sessions);
+            ClusterHarness.signal("TERM", Long.parseLong(walSender));
+            etcd.ctl(0, "del", "--prefix", PREFIX);
+            // The standby waits for 120 s, which a lease that is renewed after 55 s outlasts.
+            TimeUnit.NANOSECONDS.sleep(frozen + TimeUnit.SECONDS.toNanos(55) - System.nanoTime());
+            harness.thawAgent(old);
+            TimeUnit.SECONDS.sleep(2);
+            harness.freezeAgent(old);
+
+            DemoNode next = harness.nodesExcept(old).get(0);
+            harness.awaitWritesOn(next, frozen);
+            harness.await("the guard to kill the former primary", () -> !harness.isPostgresAlive(old));
+            harness.assertNoSplitBrain(old, next, frozen);
         }
     }
 
