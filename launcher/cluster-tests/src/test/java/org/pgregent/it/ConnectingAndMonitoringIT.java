@@ -110,13 +110,12 @@ class ConnectingAndMonitoringIT {
 
     /** The timeouts are longer than those of {@code regent init}, because other tests load the machine. */
     private void createCluster() throws Exception {
-        app.run("""
-                regent init --out files --node n1=10.0.0.1 --node n2=10.0.0.2 --node n3=10.0.0.3
-                sed -i 's/ ttl: 9/ ttl: 30/; s/retry_timeout: 3/retry_timeout: 10/' files/n1/bootstrap.yml
-                cp files/n1/ca.crt .""");
+        app.run(new DocPage("getting-started.md", root).block("--out") + """
+                sed -i 's/ ttl: 9/ ttl: 30/; s/retry_timeout: 3/retry_timeout: 10/' cluster/n1/bootstrap.yml
+                cp cluster/n1/ca.crt .""");
         for (IsolatedMachine node : nodes) {
             node.run("""
-                    cp %s/files/%s/* /etc/pgregent
+                    cp %s/cluster/%s/* /etc/pgregent
                     echo 'regent: {drain_timeout: 20}' >/etc/pgregent/slow.yml
                     cd /etc/pgregent && chown root:postgres * && chmod 600 ca.key && chmod 640 *.yml *.crt node.key
                     systemctl start pgregent""".formatted(app.directory, node.name));
@@ -181,20 +180,24 @@ class ConnectingAndMonitoringIT {
         primary.run("sudo regentctl pause --wait");
         SetupProcess session = session(HAPROXY);
         primary.run("systemctl stop pgregent");
-        await(app, connecting(HAPROXY), WRITE, "psql: error");
         assertContinues(session);
         awaitClosed(session);
+        await(app, connecting(HAPROXY), WRITE, "psql: error");
         primary.run("systemctl start pgregent");
         await(app, connecting(HAPROXY), WRITE, WRITTEN);
 
         // On a loaded machine, the start of an agent can take longer than the example allows.
-        app.run(DISABLE_SLOW_CHECK + connecting("weight 0"));
+        app.run(DISABLE_SLOW_CHECK + "systemctl restart haproxy");
         List<SetupProcess> sessions = List.of(session(HAPROXY), session(VIRTUAL_IP));
         primary.run("systemctl stop pgregent");
         await(app, "grep -o 'leader/%s is [A-Z]*' haproxy.log | tail -1".formatted(primary.name), "", "DOWN");
         await(app, connecting(VIRTUAL_IP), WRITE, "psql: error");
         assertThat(app.attempt(connecting(HAPROXY), WRITE)).contains(WRITTEN);
         primary.run("systemctl start pgregent");
+        SetupProcess.await("the virtual IP to return, while HAProxy accepts every connection", () -> {
+            assertThat(app.attempt(connecting(HAPROXY), WRITE)).contains(WRITTEN);
+            return primary.run("ip address").contains("10.0.0.10/");
+        });
         await(app, connecting(VIRTUAL_IP), WRITE, WRITTEN);
         for (SetupProcess open : sessions) {
             assertContinues(open);
