@@ -114,9 +114,11 @@ class HealthIT {
         awaitHealthOutput(
                 other,
                 1,
-                "If the primary fails now, .*\nWARNING: The DCS server %s is down.*\nWARNING: %s is absent.*\nWARNING: The DCS has no majority.*\n"
+                "If the primary fails now, .*\nWARNING: The DCS server %s is down.*\nWARNING: %s is absent.*Start its agent.*\nWARNING: The DCS has no majority.*\n"
                         .formatted(other.at(other.quorum().client()), other.name()));
         assertThat(ctl(primary, 0, "explain")).contains("The DCS server");
+        assertThat(onTerminal("list")).contains("The DCS server", other.name() + " is absent");
+        assertThat(onTerminal("version demo")).contains("(pgregent ");
         assertThat(harness.client().get(primary, "/metrics").orElseThrow().body())
                 .contains("check=\"dcs_server\"} 1", "check=\"absent_member\"} 1", "check=\"disk\"} 0");
 
@@ -296,6 +298,26 @@ class HealthIT {
                     .contains("the restart of " + primary.name() + " failed")
                     .doesNotContain("Switched over");
         }
+    }
+
+    @Test
+    void theLeaderIsTheLastOfThePendingRestarts() throws Exception {
+        if (!primary.name().equals("n1")) {
+            ctl(primary, 0, "switchover", "--candidate", "n1", "--force");
+            awaitHealth();
+        }
+        ctl(primary, 0, "edit-config", "--force", "-p", "max_locks_per_transaction=80");
+        awaitReport(primary, "restart of n1, n2, n3");
+        assertThat(onTerminal("restart demo --pending --force"))
+                .containsSubsequence("With --rolling", "on member n2", "on member n3", "on member n1");
+    }
+
+    /** Runs regentctl on a pseudo-terminal, where it prints more than Patroni's output. */
+    private String onTerminal(String arguments) throws Exception {
+        String command = BuildArtifacts.command("regentctl") + " -c " + primary.configFile() + " " + arguments;
+        return SetupProcess.start(
+                        harness.cluster().directory(), List.of("script", "-qec", command, "/dev/null"), Map.of(), "")
+                .succeeds();
     }
 
     private String lastCause(DemoNode node) throws Exception {

@@ -235,6 +235,16 @@ class SetupIT {
                 .isEqualTo(PosixFilePermissions.fromString("rw-r-----"));
         String started = n1.sql("SELECT pg_postmaster_start_time()");
 
+        n1.run(
+                        "sh",
+                        "-c",
+                        "cd $0 && short=$(openssl x509 -in node.crt -CA ca.crt -CAkey ca.key -set_serial 1 -days 10) && echo \"$short\" >node.crt",
+                        n1.etc.toString())
+                .succeeds();
+        SetupProcess.await("health to report the expiring certificate", () -> {
+            SetupProcess health = n1.ctl("health");
+            return health.process().waitFor() == 1 && health.text().contains("node.crt");
+        });
         String old = n1.serial(8008, "");
         n1.regent("", "renew").succeeds();
         SetupProcess.await(
@@ -310,6 +320,14 @@ class SetupIT {
         String adopt = new DocPage("getting-started.md", root)
                 .with("^sudo regent init ", "")
                 .block("--adopt");
+        String started = n1.sql("SELECT pg_postmaster_start_time()");
+        SetupProcess interrupted = n1.regent("", "init", "--adopt", "--yes");
+        interrupted.token();
+        ClusterHarness.signal("INT", interrupted.process().pid());
+        interrupted.exitsWith(130);
+        assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
+        assertThat(n1.etc).isEmptyDirectory();
+
         SetupProcess init = n1.regent("", "init", (adopt.strip() + " --yes").split(" "));
         SetupProcess standby = n2.join(init.token());
         SetupProcess witness = n3.join(init.token(), "--witness");
@@ -338,11 +356,19 @@ class SetupIT {
         SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication")
                 .equals("n1"));
 
+        n1.kill();
+        assertThat(n2.ctl("remove-node", "n3", "--force").exitsWith(1)).contains("first start or remove n1");
+        assertThat(n2.regent("", "refresh").succeeds()).contains("n3");
+        n1.run(root + "/systemctl", "enable").succeeds();
+        SetupProcess.await("n1 to follow again", () -> n2.sql("SELECT application_name FROM pg_stat_replication")
+                .equals("n1"));
+
         // n1 cannot be promoted, so only the lost n2 could have the latest commits.
         Files.writeString(n1.etc.resolve("tags.yml"), "tags: {nofailover: true}");
         n1.ctl("reload", "main", "n1", "--force").succeeds();
         SetupProcess.await("the tag", () -> n1.ctl("list").succeeds().contains("nofailover"));
         n2.kill();
+        assertThat(n1.ctl("remove-node", "n3", "--force").exitsWith(1)).contains("only copy");
         SetupProcess.await(
                 "n2's key to expire", () -> !n1.ctl("list").succeeds().contains("n2"));
         assertThat(n1.ctl("remove-node", "n2", "--force").exitsWith(1)).contains("only copy");
@@ -350,6 +376,7 @@ class SetupIT {
 
     @Test
     void aFailedJoinChangesNothingAndDoesNotUseTheTokenUp() throws Exception {
+        ClusterHarness.run("../../bin/dev/install-test-tools", "network");
         Machine n1 = new Machine();
         Machine n2 = new Machine();
         SetupProcess init = n1.regent("", "init");
@@ -364,6 +391,19 @@ class SetupIT {
         try (ServerSocket occupied = new ServerSocket(2181, 1, InetAddress.getByName(n2.address))) {
             assertThat(n2.join(token).exitsWith(1))
                     .contains("cannot listen on " + n2.address + ":" + occupied.getLocalPort());
+        }
+        String table = "ip closed" + n2.port;
+        for (Machine closed : List.of(n1, n2)) {
+            ClusterHarness.run(
+                    "/usr/sbin/nft",
+                    "table %s { chain input { type filter hook input priority 0; ip daddr %s tcp dport 3888 drop; }; }"
+                            .formatted(table, closed.address));
+            try {
+                assertThat(n2.join(token).exitsWith(1))
+                        .contains("cannot connect to " + closed.address + ":3888", "firewall");
+            } finally {
+                ClusterHarness.run("/usr/sbin/nft", "delete table " + table);
+            }
         }
         SetupProcess interrupted = n2.join(token);
         interrupted.awaitOutput("1 of 2");
@@ -428,5 +468,27 @@ class SetupIT {
         SetupProcess.await("a primary", () -> Files.readString(n1.home.resolve("agent.log"))
                 .contains("the leader with the lock"));
         assertThat(n1.sql("SELECT pg_is_in_recovery()")).isEqualTo("f");
+
+        // The superuser must not depend on the line for the clients.
+        n1.run(
+                        "sh",
+                        "-c",
+                        "$0 -c $1 show-config | sed 's/all all all/all app all/' | $0 -c $1 edit-config --force --replace -",
+                        BuildArtifacts.command("regentctl").toString(),
+                        n1.etc.toString())
+                .succeeds();
+        SetupProcess.await("the new pg_hba.conf", () -> n1.sql("SELECT user_name FROM pg_hba_file_rules")
+                .contains("app"));
+        assertThat(n1.ctl("query", "-c", "SELECT 'answered'").succeeds()).contains("answered");
+        // With another CA in the configuration, the real server is an impostor.
+        Path other = root.resolve("other");
+        n1.regent("", "init", "--out", other.toString(), "--node", "n1=" + n1.address)
+                .succeeds();
+        Files.writeString(
+                n1.etc.resolve("other-ca.yml"),
+                "postgresql: {authentication: {superuser: {sslrootcert: %s/n1/ca.crt}}}".formatted(other));
+        assertThat(n1.ctl("query", "-c", "SELECT 'answered'").succeeds())
+                .contains("SSL error")
+                .doesNotContain("answered");
     }
 }

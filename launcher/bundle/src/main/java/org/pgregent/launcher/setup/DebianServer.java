@@ -135,9 +135,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                             + " move it there, so that the agent can manage it");
         }
         parameters.keySet().removeIf(LOCAL_PARAMETERS.asMatchPredicate());
-        List<Object> hba = new ArrayList<>(List.of(
-                "hostssl all " + cluster.superuser().name() + " all scram-sha-256",
-                NodeFiles.replicationRule(cluster)));
+        List<Object> hba = new ArrayList<>(NodeFiles.agentRules(cluster));
         hba.addAll((List<?>) existing.getOrDefault("pg_hba", List.of()));
         Map<String, Object> postgresql =
                 ordered("pg_hba", hba, "pg_ident", existing.get("pg_ident"), "parameters", parameters);

@@ -298,12 +298,12 @@ final class Invitation implements AutoCloseable {
                 %s is up: %s.
                 %s
 
-                  Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=require
+                  Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=verify-ca&sslrootcert=ca.crt
                   Status:    %s/regent/
                   On a node: sudo -u postgres psql
                              sudo regentctl list
 
-                The password of %s is in %s, and the CA certificate for clients is %s.
+                The password of %s is in %s. Clients need a copy of %s.
                 'sudo regent renew' renews a node's certificate, which is valid for five years.""".formatted(
                         settings.scope(),
                         roles,

@@ -14,6 +14,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
 import java.security.PrivateKey;
 import java.security.PublicKey;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -163,8 +164,8 @@ final class NodeFiles {
         // With a shorter ttl or a longer loop_wait, the primary's lease would not outlast that election.
         Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 1, "retry_timeout", 3);
         dcs.putAll(ordered("synchronous_mode", "quorum", "failsafe_mode", true));
-        List<String> hba =
-                List.of("local all all peer", "hostssl all all all scram-sha-256", replicationRule(settings));
+        List<String> hba = new ArrayList<>(agentRules(settings));
+        hba.addAll(List.of("local all all peer", "hostssl all all all scram-sha-256"));
         Map<String, Object> postgresql = ordered("use_pg_rewind", true, "pg_hba", hba);
         if (adopted.isEmpty()) {
             // An adopted server keeps its own setting, because a limit would also invalidate the slots of its
@@ -200,8 +201,11 @@ final class NodeFiles {
         return (Files.getFileStore(existing).getUsableSpace() / 4 >> 20) + "MB";
     }
 
-    static String replicationRule(ClusterSettings settings) {
-        return "hostssl replication " + settings.replication().name() + " all scram-sha-256";
+    /** The agents have their own lines in pg_hba.conf, so that restricting the clients does not lock them out. */
+    static List<String> agentRules(ClusterSettings settings) {
+        return List.of(
+                "hostssl all " + settings.superuser().name() + " all scram-sha-256",
+                "hostssl replication " + settings.replication().name() + " all scram-sha-256");
     }
 
     private static String yaml(Map<String, Object> document) {

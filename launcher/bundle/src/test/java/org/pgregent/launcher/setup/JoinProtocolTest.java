@@ -7,10 +7,13 @@ import java.io.IOException;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.security.KeyPair;
+import java.security.KeyStore;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.FutureTask;
+import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.ctl.client.ServerList;
@@ -45,8 +48,30 @@ class JoinProtocolTest {
         assertReceivesNothing(ca, new Authority(node, keys.getPrivate()));
     }
 
+    @Test
+    void anImpostorWithTheCasCertificateInItsChainReceivesNothing() throws Exception {
+        Authority ca = Authority.create("main");
+        KeyPair keys = Authority.newKeys();
+        X509Certificate node = ca.issue(new Node("n1", "127.0.0.1", 5432, false), keys.getPublic());
+        KeyStore store = KeyStore.getInstance("PKCS12");
+        store.load(null, null);
+        store.setKeyEntry("node", keys.getPrivate(), new char[0], new X509Certificate[] {node, ca.certificate()});
+        KeyManagerFactory managers = KeyManagerFactory.getInstance("SunX509");
+        managers.init(store, new char[0]);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(managers.getKeyManagers(), null, null);
+        assertReceivesNothing(
+                ca,
+                context.getServerSocketFactory()
+                        .createServerSocket(0, 1, ANY_PORT.resolve().getAddress()));
+    }
+
     private static void assertReceivesNothing(Authority real, Authority impostor) throws Exception {
-        try (ServerSocket server = Channel.listen(ANY_PORT, impostor)) {
+        assertReceivesNothing(real, Channel.listen(ANY_PORT, impostor));
+    }
+
+    private static void assertReceivesNothing(Authority real, ServerSocket server) throws Exception {
+        try (server) {
             FutureTask<Integer> firstByte = new FutureTask<>(() -> {
                 try (Socket socket = server.accept()) {
                     return socket.getInputStream().read();

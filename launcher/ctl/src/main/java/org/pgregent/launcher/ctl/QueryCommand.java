@@ -3,6 +3,8 @@ package org.pgregent.launcher.ctl;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.ctl.client.CtlException;
@@ -129,8 +131,12 @@ final class QueryCommand extends CtlCommand {
         }
     }
 
-    /** The credentials for a query. Without a password, the JDBC driver looks for one, for example in ~/.pgpass. */
-    record Credentials(String user, Optional<String> password) {
+    /**
+     * The credentials for a query. Without a password, the JDBC driver looks for one, for example in ~/.pgpass.
+     *
+     * @param serverChecks the driver's properties that keep the password from an impostor
+     */
+    record Credentials(String user, Optional<String> password, Map<String, String> serverChecks) {
         @Override
         public String toString() {
             return user;
@@ -148,6 +154,17 @@ final class QueryCommand extends CtlCommand {
                         .filter(user::equals)
                         .flatMap(same -> config.text(superuser + "password"))
                         .or(() -> Optional.ofNullable(environment().get("PGPASSWORD")));
-        return new Credentials(user, password);
+        Map<String, String> serverChecks = new HashMap<>();
+        config.text(superuser + "sslmode")
+                .filter(mode -> mode.matches("require|verify-.*"))
+                .ifPresent(mode -> serverChecks.put("sslmode", mode));
+        config.text(superuser + "sslrootcert").ifPresent(file -> serverChecks.put("sslrootcert", file));
+        // Another user may need another authentication method, such as LDAP.
+        configured
+                .filter(user::equals)
+                .flatMap(same -> config.text(superuser + "require_auth"))
+                .filter(methods -> !methods.isEmpty())
+                .ifPresent(methods -> serverChecks.put("requireAuth", methods));
+        return new Credentials(user, password, serverChecks);
     }
 }

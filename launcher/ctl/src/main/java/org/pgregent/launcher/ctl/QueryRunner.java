@@ -70,6 +70,7 @@ final class QueryRunner {
 
     private Connection connect(Member member) throws SQLException {
         Properties properties = new Properties();
+        properties.putAll(credentials.serverChecks());
         properties.setProperty("user", credentials.user());
         credentials.password().ifPresent(password -> properties.setProperty("password", password));
         properties.setProperty("connectTimeout", CONNECT_SECONDS);

@@ -1,14 +1,15 @@
 package org.pgregent.launcher.ctl;
 
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
-import java.util.Set;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.DcsCluster;
+import org.pgregent.launcher.ctl.client.FailureMessages;
 import org.pgregent.launcher.ctl.client.Member;
 import org.pgregent.launcher.ctl.client.QuorumAdmin;
 import org.pgregent.launcher.ctl.client.ServerList;
@@ -27,8 +28,6 @@ import picocli.CommandLine.Parameters;
         footer = {"", "  n3$ sudo systemctl disable --now pgregent", "  n1$ sudo regentctl remove-node n3"})
 final class RemoveNodeCommand extends CtlCommand {
 
-    private static final Set<String> RUNNING = Set.of("running", "streaming", "in archive recovery");
-
     @Parameters(paramLabel = "NODE", description = "The name of the node or witness.")
     private String name;
 
@@ -44,8 +43,13 @@ final class RemoveNodeCommand extends CtlCommand {
         QuorumAdmin quorum = new QuorumAdmin(connector(), directory);
         ServerList servers = quorum.refresh();
         ServerList.Server server = servers.find(name)
+                // regentctl health knows an absent member only by the name of its replication slot.
+                .or(() -> servers.servers().stream()
+                        .filter(each -> new NodeName(each.name()).slotName().equals(name))
+                        .findFirst())
                 .orElseThrow(() -> new CtlException(name
                         + " is not a node of this cluster, or is already removed. The nodes are " + servers.names()));
+        name = server.name();
         if (connector().config().text("name").equals(Optional.of(name))) {
             throw new CtlException(name + " is this node: run the command on a node that remains");
         }
@@ -58,6 +62,7 @@ final class RemoveNodeCommand extends CtlCommand {
         }
         // The question may have waited for long.
         requireDispensable(cluster.state());
+        quorum.requireMajority(next);
         quorum.change(next);
         try {
             if (cluster instanceof DcsCluster keys) {
@@ -73,15 +78,24 @@ final class RemoveNodeCommand extends CtlCommand {
         return 0;
     }
 
+    /** Queries the leader, because the member key of a lost machine still says "running" for up to one ttl. */
+    private boolean hasRunningLeader(ClusterState state) throws CtlException {
+        Optional<String> api = state.leader().flatMap(Member::api);
+        try {
+            return api.isPresent()
+                    && connector().api().get(api.get() + "/health").isOk();
+        } catch (IOException e) {
+            throw new CtlException("the leader does not answer at " + api.get() + " (" + FailureMessages.of(e)
+                    + "), so " + name + " may have the only copy of the latest commits: see 'regentctl health'");
+        }
+    }
+
     private void requireDispensable(ClusterState state) throws CtlException {
         if (state.paused()) {
             throw new CtlException("the cluster is paused, so PostgreSQL on " + name
                     + " keeps running without its agent:" + " stop it there, then run 'regentctl resume'");
         }
-        if (state.leader()
-                .flatMap(leader -> leader.text("state"))
-                .filter(RUNNING::contains)
-                .isEmpty()) {
+        if (!hasRunningLeader(state)) {
             throw new CtlException(
                     "the cluster has no running leader, so " + name + " may have the only copy of the latest commits:"
                             + " start it, or accept their loss with 'regentctl failover'");

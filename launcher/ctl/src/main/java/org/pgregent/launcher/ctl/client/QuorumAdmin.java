@@ -8,6 +8,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -66,6 +67,22 @@ public final class QuorumAdmin {
             return newest;
         } catch (IOException | DcsException e) {
             throw failure(e);
+        }
+    }
+
+    /** ZooKeeper refuses a list without a running majority. Once stored, such a list would block every other change. */
+    public void requireMajority(ServerList next) throws CtlException {
+        List<String> addresses = connector.dcs().servers(TIMEOUT).stream()
+                .filter(server -> !server.serving())
+                .map(server -> ServerList.address(server.address().host()))
+                .toList();
+        List<String> down = next.servers().stream()
+                .filter(server -> addresses.contains(server.address()))
+                .map(ServerList.Server::name)
+                .toList();
+        if (2 * down.size() >= next.servers().size()) {
+            throw new CtlException("the remaining nodes would have no majority: first start or remove "
+                    + String.join(", ", down) + ". Nothing was changed");
         }
     }
 
