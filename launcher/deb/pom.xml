@@ -135,6 +135,12 @@
                   </mapper>
                 </data>
                 <data>
+                  <src>${project.basedir}/src/needrestart.conf</src>
+                  <type>file</type>
+                  <dst>/etc/needrestart/conf.d/pgregent.conf</dst>
+                  <conffile>true</conffile>
+                </data>
+                <data>
                   <type>template</type>
                   <paths>
                     <path>/etc/pgregent</path>

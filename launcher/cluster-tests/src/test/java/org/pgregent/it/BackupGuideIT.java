@@ -62,6 +62,7 @@ class BackupGuideIT {
         long began = System.nanoTime();
         assertThat(n1.run(page.block("tee /etc") + "test -d /var/lib/postgresql/15/ha"))
                 .contains("server is running");
+        assertThat(n1.run(page.block("-maxdepth"))).isBlank();
         cluster.onAll(page.block("systemctl stop"), n1);
         cluster.onAll(page.block("tee /etc"));
         n3.run(page.block("cp -p"));
@@ -74,6 +75,7 @@ class BackupGuideIT {
         n3.run(page.block("main check"));
         n3.await("regentctl health", "no commit is lost");
         cluster.onAll(page.block("systemctl reload"));
+        assertThat(n1.run(page.block("-maxdepth"))).contains("quorum.before-restore", "ha.before-restore");
         assertThat(n3.run("regentctl show-config")).contains("create_replica_methods", "archive-push");
         assertThat(n3.run("cat /var/lib/postgresql/15/ha/postgresql.auto.conf"))
                 .doesNotContainPattern("(?m)^(recovery_target|restore_command)");

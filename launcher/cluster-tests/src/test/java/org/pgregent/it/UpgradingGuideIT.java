@@ -62,12 +62,13 @@ class UpgradingGuideIT {
         n2.run(page.block("-t 3600"));
         for (Machine standby : cluster.except(n2)) {
             standby.run(page.block("-m fast"));
+            assertThat(standby.run(page.block("pg_controldata"))).isEqualTo(n2.run(page.block("pg_controldata")));
         }
         cluster.onAll(page.block("servers_version"), n2);
         long converting = System.nanoTime();
         n2.run(page.block("pg_upgrade --link"));
         GuideCluster.printTime("pg_upgrade", converting);
-        cluster.onAll(page.block("systemctl start"));
+        cluster.onAll(page.block("systemctl enable"));
         n2.awaitTrue("NOT pg_is_in_recovery()");
         n2.sql("INSERT INTO kept VALUES (18)");
         GuideCluster.printTime("from the pause to the first commit with 18", began);
@@ -80,7 +81,7 @@ class UpgradingGuideIT {
         began = System.nanoTime();
         cluster.onAll(page.block("quorum.18"), n2);
         n2.run(page.block("ha.unusable"));
-        cluster.onAll(page.block("systemctl start"));
+        cluster.onAll(page.block("systemctl enable"));
         n2.await("regentctl list", "n1 .*n2 .*n3 ");
         n2.run(page.block("resume\n"));
         Machine primary = cluster.primary();

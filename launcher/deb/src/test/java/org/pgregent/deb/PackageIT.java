@@ -58,6 +58,7 @@ class PackageIT {
         for (String file : List.of(
                 "usr/share/pgregent/pgregent.jar",
                 "usr/share/man/man1/regent.1",
+                "etc/needrestart/conf.d/pgregent.conf",
                 "usr/share/doc/pgregent/getting-started.md",
                 "usr/share/bash-completion/completions/regent",
                 "usr/share/bash-completion/completions/regentctl")) {
