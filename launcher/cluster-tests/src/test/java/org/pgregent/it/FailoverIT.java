@@ -88,5 +88,9 @@ class FailoverIT {
                 next, "SELECT count(*) FROM acks WHERE node = '" + old.name() + "' AND number <= " + lastOld.number());
         assertThat(Integer.parseInt(rows))
                 .isGreaterThanOrEqualTo(harness.writer(old).acks().size());
+        harness.await("the history to name the shutdown", () -> CtlProgram.viaDcs(
+                        next, "", "history", "--causes", "-f", "tsv")
+                .stdout()
+                .contains(old.name() + " gave up the leader key"));
     }
 }

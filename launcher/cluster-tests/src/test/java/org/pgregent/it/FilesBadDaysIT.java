@@ -179,6 +179,9 @@ class FilesBadDaysIT extends SharedCluster {
                     () -> harness.execute(primary, "CREATE TABLE big AS SELECT generate_series(1, 100000)"),
                     "Check free disk space");
             assertPrimaryUndisturbed();
+            harness.await("the health report to name the disk", () -> String.valueOf(
+                            harness.client().document(primary, "/regent/health"))
+                    .contains("(0 %) free in"));
             Files.delete(mountPoint.resolve("filler"));
 
             awaitHealthy();

@@ -219,6 +219,9 @@ class RejoinIT {
                 Files.delete(filler);
                 harness.awaitAllStreaming();
                 assertThat(harness.awaitValue(small, "SELECT x FROM kept")).isEqualTo("42");
+                assertThat(CtlProgram.viaDcs(next, "", "history", "--causes", "-f", "tsv")
+                                .stdout())
+                        .contains("No space left on device");
             }
         }
     }

@@ -112,23 +112,32 @@ class ReleaseInContainersIT {
     }
 
     @Test
+    void thePackageCreatesACluster() throws Exception {
+        createCluster("*.deb", page.block("apt-get install"));
+    }
+
+    @Test
     void theArchiveCreatesAClusterWithoutDebiansLayoutAndTools() throws Exception {
+        createCluster("pgregent-*[0-9].tar.gz", """
+                systemctl disable --now postgresql postgresql@15-main
+                mv /usr/lib/postgresql/15 /usr/pgsql-15
+                rm -r /usr/bin/pg_lsclusters /usr/lib/postgresql /var/lib/postgresql
+                """ + page.block("tar -xzf") + page.block("pgsql-15"));
+    }
+
+    private static void createCluster(String file, String installation) throws Exception {
         start("docker \"$@\"", SetupInContainersIT.systemdContainer(NAME, "n1", "bridge"))
                 .succeeds();
         try {
-            run("docker cp pgregent-*[0-9].tar.gz " + NAME + ":/");
+            run("docker cp " + file + " " + NAME + ":/");
             SetupProcess.await(
                     "Debian's own server",
                     () -> inContainer("systemctl is-active postgresql@15-main")
                                     .process()
                                     .waitFor()
                             == 0);
-            inContainer("""
-                    systemctl disable --now postgresql postgresql@15-main
-                    mv /usr/lib/postgresql/15 /usr/pgsql-15
-                    rm -r /usr/bin/pg_lsclusters /usr/lib/postgresql /var/lib/postgresql
-                    """ + page.block("tar -xzf") + page.block("pgsql-15")).succeeds();
-            assertThat(inContainer("regent init --nodes 1").succeeds()).contains("n1 primary");
+            inContainer(installation).succeeds();
+            assertThat(inContainer("regent init --nodes 1 --yes").succeeds()).contains("n1 primary");
             assertThat(inContainer("regentctl list").succeeds()).contains("Leader");
         } finally {
             System.out.println(

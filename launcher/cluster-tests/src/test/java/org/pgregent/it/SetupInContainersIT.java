@@ -156,8 +156,11 @@ class SetupInContainersIT {
         on(one, "regentctl pause --wait").succeeds();
         for (String name : List.of(one, other, "n4")) {
             String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
-            assertThat(on(name, "dpkg -i /pgregent.deb").succeeds())
-                    .contains("pause --wait", "systemctl restart pgregent");
+            on(
+                            name,
+                            "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/' /next/DEBIAN/control && dpkg-deb -Znone -b /next")
+                    .succeeds();
+            assertThat(on(name, "dpkg -i /next.deb").succeeds()).contains("pause --wait", "systemctl restart pgregent");
             assertThat(on(name, "systemctl restart pgregent && systemctl show -p MainPID pgregent")
                             .succeeds())
                     .isNotEqualTo(agent);
@@ -226,7 +229,7 @@ class SetupInContainersIT {
                                 .process()
                                 .waitFor()
                         == 0);
-        assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("regent init");
+        assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("up to a minute", "regent init");
     }
 
     /** Returns the arguments for docker that start a container with systemd. */

@@ -164,7 +164,11 @@ class LostDiskIT {
         try (Ensemble ensemble = ensemble(false)) {
             ensemble.start(2);
             ensemble.start(3);
-            awaitLog(ensemble, 2, "has no data and is waiting for the other servers: start servers [1]", 1);
+            awaitLog(
+                    ensemble,
+                    2,
+                    "has no data and is waiting for the other servers: start servers [1], or if they are running, check that all have the same secret",
+                    1);
             assertNotServing(ensemble);
             ensemble.start(1);
             ensemble.awaitQuorum(1, 2, 3);

@@ -52,6 +52,14 @@ class LagAndVersionsTest {
                 .contains("n1 has not replayed 5 MB of WAL");
     }
 
+    @Test
+    void aMissingLeaderIsCritical() {
+        assertThat(new ClusterChecks(cycle(AGENT, 0), Map.of()).findings())
+                .filteredOn(Finding::critical)
+                .extracting(Finding::problem)
+                .contains("The cluster has no leader");
+    }
+
     private static List<String> versions(Map<String, Object> agent, String postgres) {
         return new ClusterChecks(cycle(agent, 0), Map.of(N1, report("17.4"), N2, report(postgres)))
                 .findings().stream()
