@@ -194,7 +194,8 @@ class CustomBootstrapIT {
             agent.start();
             agent.join();
             await("all server processes have exited", () -> a.serverProcesses().isEmpty());
-            assertThat(process.postmaster()).isEmpty();
+            // An exiting process loses its working directory, by which the list finds it, before it is dead.
+            await("the postmaster has exited", () -> process.postmaster().isEmpty());
         }
     }
 }

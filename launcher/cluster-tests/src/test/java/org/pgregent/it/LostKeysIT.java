@@ -94,7 +94,7 @@ class LostKeysIT {
     @Test
     void aRenewalAfterTheDeletionOfAllKeysCausesNoSplitBrain() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = ClusterHarness.create("renewed", 2, new LocalCluster.Timers(80, 1, 12))
+                ClusterHarness harness = ClusterHarness.create("renewed", 2, new LocalCluster.Timers(120, 1, 12))
                         .withDcs("etcd3", etcd.section())
                         .started()) {
             harness.startWriters();
@@ -113,8 +113,8 @@ class LostKeysIT {
                     "bash", "-c", "kill -STOP " + harness.postmasterPid(old).orElseThrow() + " " + sessions);
             ClusterHarness.signal("TERM", Long.parseLong(walSender));
             etcd.ctl(0, "del", "--prefix", PREFIX);
-            // The standby waits for 120 s, which a lease that is renewed after 55 s outlasts.
-            TimeUnit.NANOSECONDS.sleep(frozen + TimeUnit.SECONDS.toNanos(55) - System.nanoTime());
+            // The standby waits for 180 s and one connection timeout, which a lease that is renewed after 90 s outlasts.
+            TimeUnit.NANOSECONDS.sleep(frozen + TimeUnit.SECONDS.toNanos(90) - System.nanoTime());
             harness.thawAgent(old);
             TimeUnit.SECONDS.sleep(2);
             harness.freezeAgent(old);
