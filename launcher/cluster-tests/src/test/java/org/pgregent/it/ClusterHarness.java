@@ -300,8 +300,17 @@ public final class ClusterHarness implements AutoCloseable {
     // The following wait methods return the System.nanoTime() at which their condition was first observed.
 
     public long await(String what, Waits.Condition condition) throws DemoException, InterruptedException, IOException {
+        long began = System.nanoTime();
         try {
-            return Waits.until(what, WAIT_TIMEOUT, cluster, condition);
+            return Waits.until(what, WAIT_TIMEOUT, cluster, () -> {
+                long attempt = System.nanoTime();
+                boolean holds = condition.holds();
+                if (!holds) {
+                    // Leave the processors to the awaited work, but lengthen the wait by at most a tenth.
+                    TimeUnit.NANOSECONDS.sleep(Math.min(8 * (System.nanoTime() - attempt), (attempt - began) / 10));
+                }
+                return holds;
+            });
         } catch (Waits.WaitTimeoutException timeout) {
             throw new WaitTimedOut(timeout.getMessage(), timeout);
         }

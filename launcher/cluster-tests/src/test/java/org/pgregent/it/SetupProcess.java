@@ -64,7 +64,10 @@ record SetupProcess(Process process, Path output) {
     }
 
     static void await(String what, Callable<Boolean> condition) throws Exception {
-        for (long start = System.nanoTime(); !condition.call(); Thread.sleep(200)) {
+        long start = System.nanoTime();
+        for (long attempt = start; !condition.call(); attempt = System.nanoTime()) {
+            // An attempt often starts a JVM. Without a long pause, that would slow down the awaited work.
+            Thread.sleep(Math.min(200 + (System.nanoTime() - attempt) / 500_000, 4000));
             if (System.nanoTime() - start > TIMEOUT.toNanos()) {
                 throw new WaitTimedOut("timed out waiting for " + what);
             }
