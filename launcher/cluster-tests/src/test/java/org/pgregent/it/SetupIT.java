@@ -238,7 +238,7 @@ class SetupIT {
         n1.run(
                         "sh",
                         "-c",
-                        "cd $0 && short=$(openssl x509 -in node.crt -CA ca.crt -CAkey ca.key -set_serial 1 -days 10) && echo \"$short\" >node.crt",
+                        "cd $0 && short=$(openssl x509 -x509toreq -in node.crt -key node.key -copy_extensions copy | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -set_serial 1 -days 10) && echo \"$short\" >node.crt",
                         n1.etc.toString())
                 .succeeds();
         SetupProcess.await("health to report the expiring certificate", () -> {
