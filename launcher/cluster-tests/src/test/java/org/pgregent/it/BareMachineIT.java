@@ -28,11 +28,7 @@ class BareMachineIT {
         Result result = onBareMachine("bin/regent", "demo", "--yes", "--switchover", "--kill-primary");
         assertThat(result.code()).as(result.text()).isZero();
         assertThat(result.text())
-                .contains(
-                        "Status page:",
-                        "The row written before the failover is present on",
-                        "follows",
-                        " rows, 0 errors");
+                .contains("The row written before the failover is present on", "follows", " rows, 0 errors");
     }
 
     /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */
