@@ -308,7 +308,7 @@ def main():
     parser = argparse.ArgumentParser(prog="bin/test", add_help=False)
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--suite", action="append", choices=SUITES)
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 2))
+    parser.add_argument("--jobs", type=int)
     parser.add_argument("--no-build", action="store_true")
     parser.add_argument("--release")
     parser.add_argument("names", nargs="*")
@@ -319,6 +319,9 @@ def main():
     stalls = StallWatch()
     suites = SUITES if wanted.all else wanted.suite or ([] if wanted.names else ["gate"])
     tests = named(wanted.names)
+    # The long tests run more agents. With two of them per core, regentctl times out before it has connected.
+    cores = os.cpu_count() or 2
+    wanted.jobs = wanted.jobs or (2 * cores if suites == ["gate"] else cores * 3 // 2)
     if not wanted.no_build:
         code = build("gate" not in suites)
         if code and "gate" not in suites:
