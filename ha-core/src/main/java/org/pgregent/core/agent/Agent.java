@@ -278,8 +278,7 @@ public final class Agent implements AutoCloseable {
         }
         Duration timeout = budget.nextTimeout();
         // A lease outlives a leader key that an operator has deleted, so a renewal alone should not let PostgreSQL
-        // write
-        // for longer. The guard gets the new deadline after the read, unless it cannot wait that long.
+        // write for longer. The guard gets the new deadline after the read, unless it cannot wait that long.
         boolean extend = renewed && leading && guard.isArmed();
         if (extend && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
             guard.arm();

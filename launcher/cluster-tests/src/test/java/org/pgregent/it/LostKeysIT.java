@@ -113,7 +113,8 @@ class LostKeysIT {
                     "bash", "-c", "kill -STOP " + harness.postmasterPid(old).orElseThrow() + " " + sessions);
             ClusterHarness.signal("TERM", Long.parseLong(walSender));
             etcd.ctl(0, "del", "--prefix", PREFIX);
-            // The standby waits for 180 s and one connection timeout, which a lease that is renewed after 90 s outlasts.
+            // The standby waits for 180 s and one connection timeout, which a lease that is renewed after 90 s
+            // outlasts.
             TimeUnit.NANOSECONDS.sleep(frozen + TimeUnit.SECONDS.toNanos(90) - System.nanoTime());
             harness.thawAgent(old);
             TimeUnit.SECONDS.sleep(2);
