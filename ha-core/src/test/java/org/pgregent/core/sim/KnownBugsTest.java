@@ -70,7 +70,7 @@ class KnownBugsTest {
                     "no leader is ever elected after a power failure during a failover",
                     "a node starts its stopped PostgreSQL even if there is no leader",
                     USUAL,
-                    KnownBugsTest::powerCutDuringAFailover,
+                    cluster -> powerCutDuringAFailover(cluster, 0),
                     without("there is no leader: start as a standby to take part in the election")),
             new KnownBug(
                     "a lagging standby is promoted after a power failure, and the leader's last writes are lost",
@@ -90,7 +90,8 @@ class KnownBugsTest {
                     "a standby that was started without an upstream never streams",
                     "a standby is configured to follow the leader as soon as there is one",
                     USUAL,
-                    KnownBugsTest::powerCutDuringAFailover,
+                    // If the former leader won the election, no standby would need another upstream.
+                    cluster -> powerCutDuringAFailover(cluster, 90),
                     without(
                             "a standby follows the leader, or the member named in replicatefrom",
                             "a standby that does not stream compares its timeline with the leader's")),
@@ -149,8 +150,9 @@ class KnownBugsTest {
     }
 
     /** The leader's machine dies, another node is being promoted, and then all machines lose power. */
-    private static Optional<String> powerCutDuringAFailover(SimCluster cluster) {
-        cluster.primary().orElseThrow().crashMachine();
+    private static Optional<String> powerCutDuringAFailover(SimCluster cluster, long leaderBootSeconds) {
+        SimNode leader = cluster.primary().orElseThrow();
+        leader.crashMachine();
         long end = cluster.scheduler().now() + 120 * SECOND;
         while (cluster.nodes().stream().noneMatch(n -> n.postgres().promoting)
                 && cluster.scheduler().now() < end) {
@@ -158,7 +160,8 @@ class KnownBugsTest {
         }
         cluster.nodes().forEach(SimNode::crashMachine);
         cluster.scheduler().runUntil(cluster.scheduler().now() + 60 * SECOND);
-        cluster.nodes().forEach(SimNode::startAgent);
+        cluster.nodes().forEach(node -> cluster.scheduler()
+                .after(node == leader ? leaderBootSeconds * SECOND : 0, node::startAgent));
         cluster.scheduler().runUntil(cluster.scheduler().now() + 180 * SECOND);
         return cluster.healthProblem();
     }
