@@ -9,7 +9,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
@@ -25,14 +24,6 @@ class SimulationTest {
 
     private static final int SEEDS = 600;
     private static final int SAMPLE = 12;
-
-    /**
-     * The decision rules that never apply in the simulator, each with an explanation. Every other rule must apply in at
-     * least one run.
-     */
-    private static final Map<String, String> OUT_OF_REACH = Map.of(
-            "send the lease deadline to a guard that was started during a DCS outage",
-            "a restarted guard receives its deadline immediately; this rule applies only if that failed");
 
     static Simulation of(long seed) {
         return Simulation.of(seed)
@@ -72,8 +63,8 @@ class SimulationTest {
     private static void assertEveryRuleDecided(Set<String> decided) {
         assertThat(RuleBook.RULES)
                 .extracting(Rule::sentence)
-                .as("every decision rule either applied in one of %d seeds or is listed in OUT_OF_REACH", SEEDS)
-                .allMatch(rule -> decided.contains(rule) != OUT_OF_REACH.containsKey(rule));
+                .as("every decision rule applied in one of %d seeds", SEEDS)
+                .allMatch(decided::contains);
     }
 
     /**
