@@ -301,7 +301,7 @@ class HealthIT {
     }
 
     @Test
-    void theLeaderIsTheLastOfThePendingRestarts() throws Exception {
+    void aRestartInPatronisOrderRecommendsRolling() throws Exception {
         if (!primary.name().equals("n1")) {
             ctl(primary, 0, "switchover", "--candidate", "n1", "--force");
             awaitHealth();
@@ -309,7 +309,7 @@ class HealthIT {
         ctl(primary, 0, "edit-config", "--force", "-p", "max_locks_per_transaction=80");
         awaitReport(primary, "restart of n1, n2, n3");
         assertThat(onTerminal("restart demo --pending --force"))
-                .containsSubsequence("With --rolling", "on member n2", "on member n3", "on member n1");
+                .containsSubsequence("With --rolling", "on member n1", "on member n2", "on member n3");
     }
 
     /** Runs regentctl on a pseudo-terminal, where it prints more than Patroni's output. */

@@ -2,7 +2,6 @@ package org.pgregent.launcher.ctl;
 
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -112,7 +111,7 @@ final class RestartCommand extends CtlCommand {
         if (terminal().isInteractive() && chosen.size() > 1 && chosen.stream().anyMatch(Member::leads)) {
             terminal()
                     .printError(
-                            "Note: the restart of the primary interrupts writes. With --rolling, a switchover takes its place.");
+                            "Note: the members are restarted in the order of the table, including the primary. With --rolling, the standbys are restarted first, and a switchover follows.");
         }
         confirm(chosen, at);
         Map<String, Object> body = body(at);
@@ -120,11 +119,7 @@ final class RestartCommand extends CtlCommand {
             throw new CtlException("Can't schedule restart in the paused state");
         }
         int exit = 0;
-        // With --pending the leader goes last, because a standby stops replaying WAL from a primary with a higher
-        // max_connections.
-        for (Member member : chosen.stream()
-                .sorted(Comparator.comparing(each -> pending && each.leads()))
-                .toList()) {
+        for (Member member : chosen) {
             exit = Math.max(exit, restart(member, body, at.isPresent()));
         }
         return exit;
