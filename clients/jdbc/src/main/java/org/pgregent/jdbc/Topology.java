@@ -47,11 +47,15 @@ record Topology(Map<URI, Report> reports, Report view, String lastLeader, Option
                 || report.leaderAddress().equals(view.leaderAddress()) && !report.equals(before);
         Report next = current && !report.members().isEmpty() ? report : view;
 
+        // An agent that cannot read the DCS does not know whether the drain is over.
+        boolean drainEnded = before.draining()
+                && report.pushed()
+                && !report.draining()
+                && !report.members().isEmpty();
         OptionalLong drain = drainStart;
         if (report.draining() && !before.draining() && !draining(now)) {
             drain = OptionalLong.of(now);
-        } else if (before.draining() && report.pushed() && !report.draining()
-                || all.values().stream().noneMatch(Report::draining)) {
+        } else if (drainEnded || all.values().stream().noneMatch(Report::draining)) {
             drain = OptionalLong.empty();
         }
         return new Topology(all, next, next.leader().map(Member::name).orElse(lastLeader), drain);

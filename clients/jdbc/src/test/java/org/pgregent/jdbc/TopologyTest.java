@@ -9,6 +9,7 @@ import static org.pgregent.jdbc.Reports.leader;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class TopologyTest {
@@ -64,6 +65,17 @@ class TopologyTest {
         assertThat(topology.draining(0)).isFalse();
         assertThat(topology.pushed()).isFalse();
         assertThat(topology.view().members()).hasSize(3);
+    }
+
+    @Test
+    void anAgentThatLosesTheDcsDoesNotEndTheDrain() {
+        report(A, draining("a"));
+        report(B, draining("a"));
+        report(B, new Report(List.of(), Set.of(), false, true));
+        report(B, leader("a"));
+        assertThat(topology.draining(0)).isTrue();
+        report(A, leader("b"));
+        assertThat(topology.draining(0)).isFalse();
     }
 
     @Test

@@ -286,10 +286,7 @@ public final class Agent implements AutoCloseable {
         }
         ClusterView cluster = clusterReader.read(timeout);
         // If the read has failed, this is the last known leader.
-        if (extend
-                && cluster.leader()
-                        .filter(leader -> leader.name().equals(local.name()))
-                        .isPresent()) {
+        if (extend && cluster.isLeader(local.name())) {
             guard.arm();
         }
         return cluster;

@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clients;
@@ -19,7 +20,8 @@ final class NodeReader {
 
     private static final Logger LOG = LoggerFactory.getLogger(NodeReader.class);
 
-    private static final Duration SESSIONS_TIMEOUT = Duration.ofSeconds(1);
+    /** Several HA cycles must fit into the time for which the members' responses are valid, or a switchover stalls. */
+    private static final Duration SESSIONS_TIMEOUT = PeerAnswers.MAX_AGE.dividedBy(4);
 
     private final Supplier<LocalNode> local;
     private final Postgres postgres;
@@ -67,6 +69,8 @@ final class NodeReader {
         // Read the task state first, so that the PostgreSQL state includes the effects of a task seen as finished.
         var task = tasks.view();
         PostgresView pg = postgres.observe(timeout);
+        Optional<List<ClientsView.Session>> sessions =
+                withSessions && pg.isPrimary() ? sessions(timeout) : Optional.empty();
         LocalNode current = local.get();
         return new NodeView(
                 current.name(),
@@ -83,10 +87,7 @@ final class NodeReader {
                 requests.view(),
                 membershipRecord.read(),
                 failsafe.view(peers.view()),
-                new ClientsView(
-                        clients.drainTimeout(),
-                        clients.poolers(),
-                        withSessions && pg.isPrimary() ? sessions(timeout) : Optional.empty()));
+                new ClientsView(clients.drainTimeout(), clients.poolers(), sessions));
     }
 
     private Optional<List<ClientsView.Session>> sessions(Duration timeout) {

@@ -2,6 +2,7 @@ package org.pgregent.core.decide;
 
 import java.time.Duration;
 import java.util.Optional;
+import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Versioned;
@@ -11,10 +12,12 @@ import org.pgregent.core.model.Versioned;
  * leader's agent has died.
  *
  * @param startedNanos when this node, as the leader, began the drain for an operation that is still in progress
+ * @param sessionsCooperated whether the last successful listing of the sessions in that operation contained a cooperating one
  */
-public record DrainMemory(Optional<Long> startedNanos, Optional<Seen> seen) implements Memory.Part {
+public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperated, Optional<Seen> seen)
+        implements Memory.Part {
 
-    public static final DrainMemory NONE = new DrainMemory(Optional.empty(), Optional.empty());
+    public static final DrainMemory NONE = new DrainMemory(Optional.empty(), false, Optional.empty());
 
     /** The time after the drain timeout within which the leader must have begun to stop PostgreSQL. */
     private static final Duration STOP_GRACE = Duration.ofSeconds(3);
@@ -38,8 +41,16 @@ public record DrainMemory(Optional<Long> startedNanos, Optional<Seen> seen) impl
                         .progress()
                         .filter(p -> !p.phase().precedesDrain())
                         .isPresent();
+        boolean cooperated = s.node()
+                .clients()
+                .sessions()
+                .map(sessions -> sessions.stream().anyMatch(Session::cooperates))
+                .orElse(sessionsCooperated
+                        && (inProgress || s.memory().handover().progress().isPresent()));
         return new DrainMemory(
-                startedNanos.filter(at -> inProgress), s.cluster().drain().map(key -> see(s, key)));
+                startedNanos.filter(at -> inProgress),
+                cooperated,
+                s.cluster().drain().map(key -> see(s, key)));
     }
 
     private Seen see(Situation s, Versioned<DrainKey> key) {
@@ -73,6 +84,6 @@ public record DrainMemory(Optional<Long> startedNanos, Optional<Seen> seen) impl
     }
 
     public DrainMemory startedAt(long nanos) {
-        return new DrainMemory(startedNanos.or(() -> Optional.of(nanos)), seen);
+        return new DrainMemory(startedNanos.or(() -> Optional.of(nanos)), sessionsCooperated, seen);
     }
 }

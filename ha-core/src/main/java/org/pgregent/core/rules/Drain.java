@@ -74,7 +74,8 @@ final class Drain {
 
     static boolean isNeeded(Situation s) {
         boolean hasClients = !undrainedPoolers(s, Optional.empty()).isEmpty()
-                || s.node().clients().knownSessions().anyMatch(Session::cooperates);
+                || s.node().clients().knownSessions().anyMatch(Session::cooperates)
+                || listingFailed(s);
         // If strict mode has refused all clients since the previous drain, another one would only extend their pause.
         boolean stillDrained =
                 s.cluster().drain().isPresent() && s.postgres().sync().clientsHeld();
@@ -85,12 +86,19 @@ final class Drain {
                 && !s.node().clients().drainTimeout().isZero();
     }
 
+    /** A primary that hangs or rejects the agent counts only if it has listed a cooperating session before. */
+    private static boolean listingFailed(Situation s) {
+        return s.node().clients().sessions().isEmpty()
+                && (s.memory().drain().sessionsCooperated()
+                        || s.postgres().isPrimary() && !s.postgres().rejectsAgent());
+    }
+
     /** Which sessions belong to a pooler is unknown here, so every transaction that outlasted the drain is named. */
     private static List<String> obstacles(Situation s, Optional<String> key, Duration waited) {
-        // A primary that hangs or rejects the agent will never list its sessions, and must still be able to stop.
-        if (s.node().clients().sessions().isEmpty()
-                && s.postgres().isPrimary()
-                && !s.postgres().rejectsAgent()) {
+        // Unlisted sessions get the whole timeout. They prevent the operation only if some are known to cooperate.
+        if (listingFailed(s)
+                && (s.memory().drain().sessionsCooperated()
+                        || waited.compareTo(s.node().clients().drainTimeout()) < 0)) {
             return List.of("PostgreSQL did not list its sessions");
         }
         List<NodeName> poolers = undrainedPoolers(s, key);

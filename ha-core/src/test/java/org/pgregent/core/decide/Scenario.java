@@ -85,6 +85,7 @@ import org.pgregent.core.model.Versioned;
  *     handedOver=1s unseen=25s dcsUnreachable back=2s decided=100 retried withData=n2 seenTimeline=2
  *     received=100 receivedFor=8s restarting=CHECKPOINT scheduled=+60s/role:replica
  *     draining=1s drainSeen=1s   the time since this leader began a drain, and since it saw the key
+ *     cooperated                 the last listing of the sessions contained a cooperating one
  *     stopSeen                   this node has seen the leader that wrote the key stop PostgreSQL
  *     backingOff                 the failed tasks may not be repeated yet
  *     acquiredOnRequest          this node acquired the leader key because of the /failover key
@@ -653,6 +654,7 @@ final class Scenario {
                 handoverMemory(),
                 new DrainMemory(
                         ago("draining"),
+                        memory.has("cooperated"),
                         ago("drainSeen").map(at -> new DrainMemory.Seen("v-drain", at, memory.has("stopSeen"), true))),
                 new RecoveryMemory(Optional.empty(), verdict()),
                 restartMemory(),

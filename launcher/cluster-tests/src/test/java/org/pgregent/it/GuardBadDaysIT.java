@@ -159,7 +159,7 @@ class GuardBadDaysIT {
                 Files.readString(node.stateDir().resolve("guard/pid")).split(" ")[0]);
     }
 
-    private static String asPostgres(String... command) throws Exception {
+    static String asPostgres(String... command) throws Exception {
         AsUser.Result result = AsUser.named("postgres").orElseThrow().run(List.of(command), new byte[0]);
         assertThat(result.code()).as(result.output()).isZero();
         return result.output().strip();

@@ -1,6 +1,7 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.pgregent.it.GuardBadDaysIT.asPostgres;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
@@ -13,6 +14,7 @@ import java.sql.Connection;
 import java.sql.Statement;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -212,6 +214,42 @@ class HealthIT {
     }
 
     @Test
+    void reportsAnAgentThatDoesNotAnswer() throws Exception {
+        Map<String, Object> original = harness.configuration(standby);
+        // An agent that hangs would soon be reported as absent. This one publishes an address that never answers.
+        try (ServerSocket silent = new ServerSocket(0)) {
+            harness.edit(standby, config -> {
+                ClusterHarness.section(config, "restapi").put("connect_address", standby.at(silent.getLocalPort()));
+                return config;
+            });
+            harness.signalAgent(standby, "HUP");
+            awaitReport(primary, "The agent of " + standby.name() + " does not answer");
+        } finally {
+            harness.edit(standby, config -> original);
+            harness.signalAgent(standby, "HUP");
+        }
+    }
+
+    @Test
+    void reportsASlotThatHasLostItsWal() throws Exception {
+        LogicalSlotsIT.patch(primary, """
+                {"ignore_slots": [{"name": "overrun"}],
+                 "postgresql": {"parameters": {"max_slot_wal_keep_size": "128MB"}}}""");
+        harness.awaitValue(primary, "SELECT 1 WHERE current_setting('max_slot_wal_keep_size') = '128MB'");
+        harness.execute(primary, "SELECT pg_create_physical_replication_slot('overrun', true)");
+        SetupProcess.await("the slot to lose its WAL", () -> {
+            harness.execute(primary, "SELECT txid_current(), pg_switch_wal(); CHECKPOINT");
+            // The standbys and their slots must keep up.
+            Thread.sleep(1000);
+            return harness.query(primary, "SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'overrun'")
+                    .equals(Optional.of("lost"));
+        });
+        awaitReport(other, "slot overrun on " + primary.name() + " has lost its WAL");
+        LogicalSlotsIT.patch(primary, """
+                {"ignore_slots": null, "postgresql": {"parameters": {"max_slot_wal_keep_size": null}}}""");
+    }
+
+    @Test
     void reportsChangedPasswords() throws Exception {
         try (Connection open = harness.login(primary);
                 Statement statement = open.createStatement()) {
@@ -290,14 +328,28 @@ class HealthIT {
                 .isPresent());
         assertThat(lastCause(next)).contains(primary.name() + " lost the leader key");
 
-        try (ServerSocket occupied = new ServerSocket(primary.postgresPort(), 1, InetAddress.getLoopbackAddress())) {
+        try (AutoCloseable occupied = startAnotherServer(primary)) {
+            int before = harness.logOf(primary).length();
             harness.start(primary);
             harness.awaitInLog(primary, "Address already in use");
             awaitReport(next, "The state of PostgreSQL on " + primary.name());
             assertThat(ctl(next, 1, "restart", "demo", "--rolling", "--force"))
                     .contains("the restart of " + primary.name() + " failed")
                     .doesNotContain("Switched over");
+            assertThat(harness.logOf(primary).substring(before))
+                    .contains("FATAL")
+                    .doesNotContain("password authentication failed");
         }
+    }
+
+    /** Starts an unrelated PostgreSQL on the node's port, as Debian's package does. It rejects the agent's password. */
+    private static AutoCloseable startAnotherServer(DemoNode node) throws Exception {
+        String pgCtl = TestedPostgres.binDir().resolve("pg_ctl").toString();
+        Path data = node.directory().resolve("another");
+        asPostgres(pgCtl, "init", "-D", data.toString(), "-o", "--no-sync --auth-host=scram-sha-256");
+        String options = "-h 127.0.0.1 -p " + node.postgresPort() + " -k " + data;
+        asPostgres(pgCtl, "start", "-D", data.toString(), "-l", data + "/log", "-o", options);
+        return () -> asPostgres(pgCtl, "stop", "-D", data.toString(), "-m", "immediate");
     }
 
     @Test

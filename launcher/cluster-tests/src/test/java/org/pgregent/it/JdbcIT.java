@@ -168,6 +168,22 @@ class JdbcIT {
                 .hasSizeGreaterThanOrEqualTo(ROUNDS);
     }
 
+    /** On a busy primary the listing times out. A lock in the agent's database has the same effect. */
+    @Test
+    void noTransactionFailsIfTheLeaderCannotListItsSessions() throws Exception {
+        try (HikariDataSource pool = pool(primary());
+                JdbcWriters writers = new JdbcWriters(pool)) {
+            writers.awaitCommits(harness);
+            try (Connection blocker = harness.login(harness.leader());
+                    Statement statement = blocker.createStatement()) {
+                statement.execute("BEGIN; LOCK pg_locks");
+                switchover();
+            }
+            writers.awaitCommits(harness);
+            writers.verify("unlisted sessions", true);
+        }
+    }
+
     @Test
     void noTransactionFailsWhenThePrimaryIsRestartedOrItsAgentStops() throws Exception {
         try (HikariDataSource pool = pool(primary());

@@ -91,7 +91,11 @@ public final class PgClients implements Clients, AutoCloseable {
     public List<Session> sessions(Duration timeout) throws PostgresException, InterruptedException {
         return sql.query("listing the sessions", Deadline.in(timeout), statement -> {
             List<Session> sessions = new ArrayList<>();
-            try (ResultSet row = statement.executeQuery(SESSIONS)) {
+            // This runs on the heartbeat connection, whose own timeout is longer.
+            statement.execute("SELECT set_config('statement_timeout', '" + Math.max(1, timeout.toMillis()) + "', true);"
+                    + SESSIONS);
+            statement.getMoreResults();
+            try (ResultSet row = statement.getResultSet()) {
                 while (row.next()) {
                     sessions.add(new Session(
                             row.getInt(1),
