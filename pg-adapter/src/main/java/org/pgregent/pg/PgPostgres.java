@@ -112,7 +112,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.process =
                 new PgProcess(programs, config.dataDir(), config.directories().stateDir());
         this.controlData = new ControlData(programs, config.dataDir());
-        this.probe = new PgProbe(connections);
+        this.probe = new PgProbe(connections, process::hasOpenedPort);
         this.sql = new LocalSql(
                 connections,
                 probe::connection,

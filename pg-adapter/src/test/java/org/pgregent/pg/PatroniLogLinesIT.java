@@ -81,7 +81,8 @@ class PatroniLogLinesIT {
 
             assertThat(lines()).noneMatch(line -> line.contains("untested"));
             try (PgProbe probe = new PgProbe(
-                    new Connections(a.config, new PgPass(a.config.directories(), a.config.authentication())))) {
+                    new Connections(a.config, new PgPass(a.config.directories(), a.config.authentication())),
+                    () -> true)) {
                 probe.queryStatus("any", 19, Deadline.in(LONG));
             }
             assertThat(lines()).containsOnlyOnce(PgVersions.warning(19).orElseThrow());

@@ -223,7 +223,7 @@ class HealthIT {
                 return config;
             });
             harness.signalAgent(standby, "HUP");
-            awaitReport(primary, "The agent of " + standby.name() + " does not answer");
+            awaitHealthOutput(primary, 1, "(?s).*WARNING: The agent of " + standby.name() + " does not answer.*");
         } finally {
             harness.edit(standby, config -> original);
             harness.signalAgent(standby, "HUP");

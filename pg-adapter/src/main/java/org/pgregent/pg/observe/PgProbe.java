@@ -17,6 +17,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.Gucs;
@@ -65,6 +66,7 @@ public final class PgProbe implements AutoCloseable {
     }
 
     private final Connections connections;
+    private final BooleanSupplier portOpened;
     private final ThreadPoolExecutor worker =
             new ThreadPoolExecutor(0, 1, 10, TimeUnit.MINUTES, new LinkedBlockingQueue<>(), task -> {
                 Thread thread = new Thread(task, "postgres-probe");
@@ -78,8 +80,9 @@ public final class PgProbe implements AutoCloseable {
     private String connectedTo = "";
     private Outcome last = Outcome.ANSWERED;
 
-    public PgProbe(Connections connections) {
+    public PgProbe(Connections connections, BooleanSupplier portOpened) {
         this.connections = connections;
+        this.portOpened = portOpened;
     }
 
     /** Returns the open heartbeat connection. Other threads may run short statements on it; pgjdbc serializes them. */
@@ -122,6 +125,10 @@ public final class PgProbe implements AutoCloseable {
         }
         Answer answer = query(major);
         if (answer.isRejection() && answer.outcome() != last) {
+            if (!portOpened.getAsBoolean()) {
+                // Another server has the port. The start will fail and report that.
+                return answer;
+            }
             LOG.warn(
                     "The status query failed, but PostgreSQL is left running. {}",
                     answer.error().orElseThrow());

@@ -2,7 +2,6 @@ package org.pgregent.pg.observe;
 
 import java.time.Duration;
 import java.util.Optional;
-import java.util.OptionalLong;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig;
@@ -11,7 +10,6 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
-import org.pgregent.pg.process.ServerProcesses;
 
 /** Waits until a started server accepts connections, even if it rejects the agent's credentials. */
 public final class ReadinessWaiter {
@@ -61,9 +59,8 @@ public final class ReadinessWaiter {
             boolean open = answer.outcome() == PgProbe.Outcome.ANSWERED
                     ? answer.row().orElseThrow().role() == wanted
                     : answer.outcome() != PgProbe.Outcome.NOT_OPEN
-                            && process.announcedState().equals("ready")
-                            && ServerProcesses.pidInFile(config.dataDir())
-                                    .equals(OptionalLong.of(postmaster.get().pid()));
+                            && process.hasOpenedPort()
+                            && process.announcedState().equals("ready");
             if (open) {
                 needsPreviousConfig = false;
                 return;

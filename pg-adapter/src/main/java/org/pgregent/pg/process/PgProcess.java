@@ -108,6 +108,14 @@ public final class PgProcess implements AutoCloseable {
                 .orElse("");
     }
 
+    /** Whether the postmaster has written its state to postmaster.pid, which it does after it has opened its port. */
+    public boolean hasOpenedPort() {
+        return postmaster()
+                        .filter(running -> ServerProcesses.pidInFile(dataDir).equals(OptionalLong.of(running.pid())))
+                        .isPresent()
+                && !announcedState().isEmpty();
+    }
+
     /** Launches the postmaster and returns at once, without waiting until it accepts connections. */
     public void start(List<String> arguments, Deadline deadline) throws PostgresException, InterruptedException {
         // Use a separate session, so that a signal to the agent's process group does not stop PostgreSQL.
