@@ -358,7 +358,8 @@ class HealthIT {
             ctl(primary, 0, "switchover", "--candidate", "n1", "--force");
             awaitHealth();
         }
-        ctl(primary, 0, "edit-config", "--force", "-p", "max_locks_per_transaction=80");
+        // A standby whose max_connections, for example, is below the primary's would restart by itself.
+        ctl(primary, 0, "edit-config", "--force", "-p", "max_files_per_process=900");
         awaitReport(primary, "restart of n1, n2, n3");
         assertThat(onTerminal("restart demo --pending --force"))
                 .containsSubsequence("With --rolling", "on member n1", "on member n2", "on member n3");
