@@ -51,7 +51,7 @@ record Node(String name, String address, int port, boolean witness) {
             servers.add(new ServerList.Server(
                     servers.size() + 1, ServerList.address(node.address), node.name, node.witness));
         }
-        return new ServerList(1, servers);
+        return new ServerList(1, servers.size(), servers);
     }
 
     /** Rejects this node if its name or its address is in the list. */

@@ -105,7 +105,9 @@ class JoinProtocolTest {
                 .isEqualTo(first);
         ServerList grown = first.with("n4", "10.0.0.4", false);
         ServerList.Server removed = grown.find("n4").orElseThrow();
-        assertThat(grown.without(removed)
+        // The guides to restoring and upgrading reset the version.
+        String reset = grown.without(removed).text().replace("servers_version: 3", "servers_version: 1");
+        assertThat(ServerList.parse(reset)
                         .with("n5", "10.0.0.5", false)
                         .find("n5")
                         .orElseThrow()

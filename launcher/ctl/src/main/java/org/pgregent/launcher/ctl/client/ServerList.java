@@ -11,8 +11,11 @@ import org.pgregent.dcs.spi.HostPort;
 /**
  * The embedded ZooKeeper servers of a cluster that {@code regent init} created, with the names of their nodes. Its text
  * is a configuration file. The names are comments there, because the agent does not need them.
+ *
+ * @param highestId the highest ID that a server has ever had. A removed server may return with its old data, so its ID
+ *     is not used again, even after a restore has reset the version.
  */
-public record ServerList(long version, List<Server> servers) {
+public record ServerList(long version, int highestId, List<Server> servers) {
 
     public static final String FILE = "servers.yml";
 
@@ -20,6 +23,7 @@ public record ServerList(long version, List<Server> servers) {
     public static final List<Integer> PORTS = List.of(2888, 3888, 2181);
 
     private static final Pattern VERSION = Pattern.compile("(?m)^ +servers_version: *(\\d{1,9})\\b");
+    private static final Pattern HIGHEST_ID = Pattern.compile("(?m)^# Highest server ID so far: (\\d{1,3})$");
     private static final Pattern SERVER =
             Pattern.compile("(?m)^ +(\\d{1,3}): *['\"]?([\\w.:\\[\\]-]+)['\"]?(?: +# ([\\w.-]+)( \\(witness\\))?)?");
 
@@ -32,6 +36,7 @@ public record ServerList(long version, List<Server> servers) {
 
     public ServerList {
         servers = List.copyOf(servers);
+        highestId = servers.stream().mapToInt(Server::id).reduce(highestId, Math::max);
     }
 
     /** Reads a list. Only the recognized values are kept, so text from the DCS cannot add other settings to a node. */
@@ -49,18 +54,21 @@ public record ServerList(long version, List<Server> servers) {
             throw new CtlException(
                     FILE + " lacks servers_version or servers, one per line: copy the file from another node");
         }
-        return new ServerList(Long.parseLong(version.group(1)), servers);
+        Matcher highestId = HIGHEST_ID.matcher(text);
+        return new ServerList(
+                Long.parseLong(version.group(1)), highestId.find() ? Integer.parseInt(highestId.group(1)) : 0, servers);
     }
 
     public String text() {
         return """
                 # The embedded ZooKeeper servers, which form the DCS. The commands 'regent invite', 'regent refresh' and
                 # 'regentctl remove-node' rewrite this file. They take the node names from the comments.
+                # Highest server ID so far: %s
                 zookeeper:
                   embedded:
                     servers_version: %s
                     servers:  # host:peerPort:electionPort:clientPort
-                """.formatted(version)
+                """.formatted(highestId, version)
                 + servers.stream()
                         .map(each -> "      " + each.id() + ": \"" + each.address() + "\"  # " + each.name()
                                 + (each.witness() ? " (witness)\n" : "\n"))
@@ -77,18 +85,15 @@ public record ServerList(long version, List<Server> servers) {
 
     /** Returns the next version of the list, with one more server. */
     public ServerList with(String name, String host, boolean witness) {
-        // A removed server may return with its old data, so its ID is not used again. The sum of size and version
-        // grows with each addition and does not shrink with a removal.
-        int highest = servers.stream().mapToInt(Server::id).max().orElse(0);
-        int id = Math.max(highest + 1, servers.size() + (int) version);
         List<Server> more = new ArrayList<>(servers);
-        more.add(new Server(id, address(host), name, witness));
-        return new ServerList(version + 1, more);
+        more.add(new Server(highestId + 1, address(host), name, witness));
+        return new ServerList(version + 1, highestId, more);
     }
 
     public ServerList without(Server server) {
         return new ServerList(
                 version + 1,
+                highestId,
                 servers.stream().filter(each -> !each.equals(server)).toList());
     }
 
