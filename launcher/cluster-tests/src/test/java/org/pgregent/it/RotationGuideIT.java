@@ -27,7 +27,10 @@ class RotationGuideIT {
         String password = UUID.randomUUID().toString();
         n1.start("sudo -u postgres psql", "CREATE USER app SUPERUSER PASSWORD '" + password + "'")
                 .succeeds();
-        n1.run("regentctl edit-config -p work_mem=7MB --force");
+        // An adopted database may still hash passwords with MD5, which pg_hba.conf does not accept for the agent's
+        // roles.
+        n1.run("regentctl edit-config -p work_mem=7MB -p password_encryption=md5 --force");
+        n1.await("sudo -u postgres psql -Atc 'SHOW password_encryption'", "md5");
         String url = "jdbc:postgresql://" + n1.address + "/postgres?sslmode=require&socketTimeout=120";
         try (Connection connection = DriverManager.getConnection(url, "app", password);
                 Statement client = connection.createStatement()) {
