@@ -14,7 +14,8 @@ public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Lo
     static final FencingMemory NONE = new FencingMemory(false, false, Optional.empty(), FailsafeMemory.NONE);
 
     FencingMemory updated(Situation s) {
-        boolean outageOver = s.postgres().isPrimary()
+        // PostgreSQL may still respond as a primary for a moment after the decision to stop it.
+        boolean outageOver = s.postgres().isPrimary() && !mustStop
                 || s.cluster().reachable() && !s.postgres().isStopped();
         return new FencingMemory(
                 mustStop && s.node().mayBeWritable(),

@@ -49,6 +49,32 @@ class OutageTest {
         }
     }
 
+    /** On a busy machine, PostgreSQL still responds as a primary in the HA cycle after the decision to stop it. */
+    @Test
+    void aPrimaryThatIsSlowToStopServesReadsDuringTheOutage() {
+        Mutant lateStop = Mutant.ports(
+                "late-stop",
+                "",
+                "a stop begins late",
+                (node, ports) -> Wrappers.changing(ports, "stop", (real, args, call) -> {
+                    node.cluster().scheduler().current().sleep(3 * SECOND / 2);
+                    return call.call();
+                }));
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, lateStop, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode leader = cluster.primary().orElseThrow();
+
+            cluster.network().cut(leader.index(), cluster.network().dcs(), 300 * SECOND);
+            cluster.scheduler().runUntil(250 * SECOND);
+
+            assertThat(leader.postgres().isReplica()).isTrue();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
     /**
      * After a total network outage, the first node that reaches the DCS again sees no other member keys. It must not
      * become leader before it has queried the former primary, which has more WAL.
