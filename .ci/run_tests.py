@@ -85,7 +85,10 @@ class TestClass:
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
         # With a Kubernetes node or a build from scratch, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
-        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple in BUILDS
+        # The kernel schedules all containers as one group, but each other agent as its own. Next to other classes,
+        # SetupInContainersIT would get too little CPU time for the timers of regent init.
+        self.runs_alone = ("KubernetesNode.start()" in source or "UnderLoad" in self.simple
+                           or self.simple in (*BUILDS, "SetupInContainersIT"))
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
