@@ -130,6 +130,11 @@ public final class Race {
                 || s.syncAdmits(member.name()) && !member.abstains() && Votes.wouldElect(s, member, false);
     }
 
+    /** Returns whether the member would get enough votes for a quorum election, including this node's. */
+    public static boolean wouldGetVotes(Situation s, PeerAnswer member) {
+        return Votes.wouldElect(s, member, true);
+    }
+
     @SafeVarargs
     private static Verdict firstVerdict(Supplier<Optional<Verdict>>... checks) {
         for (Supplier<Optional<Verdict>> check : checks) {

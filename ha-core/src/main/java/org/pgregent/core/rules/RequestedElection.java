@@ -99,8 +99,8 @@ final class RequestedElection {
             Optional<PeerAnswer> response = s.node().peers().answers().stream()
                     .filter(a -> a.name().value().equals(candidate))
                     .findFirst();
-            Optional<String> limitation = response.map(
-                            a -> limitation(a).or(() -> request.isSwitchover() ? Optional.empty() : oldTimeline(s, a)))
+            Optional<String> limitation = response.map(a -> limitation(s, request, a)
+                            .or(() -> request.isSwitchover() ? Optional.empty() : oldTimeline(s, a)))
                     .orElse(Optional.of("not reachable"));
             if (limitation.isEmpty()) {
                 return s.waitBecause("%s: to %s, i am %s".formatted(request.description(), candidate, s.me()), SOON);
@@ -112,7 +112,7 @@ final class RequestedElection {
         }
         if (request.isFrom(s.me())) {
             Optional<PeerAnswer> successor = s.node().peers().answers().stream()
-                    .filter(a -> limitation(a).isEmpty()
+                    .filter(a -> limitation(s, request, a).isEmpty()
                             && !request.names(a.name())
                             && s.syncAdmits(a.name())
                             && a.timeline().equals(s.postgres().wal().timeline())
@@ -142,8 +142,13 @@ final class RequestedElection {
                 : acquireLeaderKey(s, pending, prefix + "I am (%s), the member with the most WAL".formatted(s.me()));
     }
 
-    private static Optional<String> limitation(PeerAnswer peer) {
-        return Eligibility.checkAvailability(Candidate.of(peer)).map(Objection::memberPhrase);
+    /** If voters have failed during a switchover, only the former leader can be elected, because it needs no votes. */
+    private static Optional<String> limitation(Situation s, FailoverRequest request, PeerAnswer peer) {
+        return Eligibility.checkAvailability(Candidate.of(peer))
+                .map(Objection::memberPhrase)
+                .or(() -> request.isFrom(s.me()) && !Race.wouldGetVotes(s, peer)
+                        ? Optional.of("unable to reach the quorum")
+                        : Optional.empty());
     }
 
     /** Detects a failover candidate on an old timeline. It will not promote, so other nodes do not wait for it. */

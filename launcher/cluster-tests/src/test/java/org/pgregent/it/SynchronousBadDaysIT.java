@@ -8,9 +8,11 @@ import static org.pgregent.it.SyncSteps.awaitWrites;
 import static org.pgregent.it.SyncSteps.inMode;
 import static org.pgregent.it.SyncSteps.returnsStatus;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -102,6 +104,42 @@ class SynchronousBadDaysIT {
             assertThat(assertNoRowIsLost(harness)).isEqualTo(primary);
             assertThat(harness.awaitValue(standby, "SHOW wal_retrieve_retry_interval"))
                     .isEqualTo("500ms");
+        }
+    }
+
+    /** The candidate cannot get two votes. The former leader must not wait for it until the request expires. */
+    @Test
+    void twoOfThreeVotersAreLostDuringASwitchover() throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = create("lost-voters", 4, "quorum", dcs)) {
+            Path hold = Files.createFile(harness.cluster().directory().resolve("hold"));
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "postgresql")
+                            .put("before_stop", "sh -c 'while test -e " + hold + "; do sleep 0.1; done'");
+                    return config;
+                });
+            }
+            harness.started().startWriters();
+            List<DemoNode> voters = awaitVoters(harness, "/quorum", 3);
+            DemoNode primary = awaitWrites(harness);
+            FutureTask<String> switchover = new FutureTask<>(() -> SwitchoverIT.request(
+                    primary,
+                    "POST",
+                    "/switchover",
+                    "{\"leader\": \"%s\", \"candidate\": \"%s\"}"
+                            .formatted(primary.name(), voters.get(0).name())));
+            new Thread(switchover).start();
+            harness.awaitInLog(primary, "switchover: demoting myself");
+            harness.killAgentAndPostgres(voters.get(1));
+            harness.killAgentAndPostgres(voters.get(2));
+            Files.delete(hold);
+            long released = System.nanoTime();
+
+            harness.awaitInLog(primary, "is unable to reach the quorum");
+            assertThat(assertNoRowIsLost(harness)).isEqualTo(primary);
+            report("switchover without a quorum", harness, primary, released);
+            assertThat(switchover.get()).doesNotContain("Successfully");
         }
     }
 
