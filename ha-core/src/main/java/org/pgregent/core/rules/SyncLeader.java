@@ -114,10 +114,24 @@ final class SyncLeader {
     private static Optional<Decision> claim(Situation s, SyncView sync) {
         Verdict verdict = Race.checkBeforeSyncClaim(s);
         if (verdict instanceof Verdict.Lost && s.isFailoverCandidate()) {
-            return write(s, SyncView.alone(s.me()), "manual failover to a node that may lack acknowledged commits");
+            return claimAlone(s, sync);
         }
         return ElectionRecheck.blockUnlessWon(s, verdict)
                 .or(() -> write(s, sync.claimedBy(s.me()), "updating the /sync key before the promotion"));
+    }
+
+    /**
+     * A new clone must be marked as caught up before it becomes the only member of the /sync key, or no node could be
+     * elected after a crash. It leaves the key before that, so that it cannot vote without the commits that it confirmed.
+     */
+    private static Optional<Decision> claimAlone(Situation s, SyncView sync) {
+        String why = "manual failover to a node that may lack acknowledged commits";
+        if (!s.postgres().sync().newClone() || sync.isLeader(s.me())) {
+            return write(s, SyncView.alone(s.me()), why);
+        }
+        return sync.isVoter(s.me()) || !s.memory().sync().isSettled(s)
+                ? write(s, sync.keeping(name -> !name.equalsIgnoreCase(s.me().value())), why)
+                : markCaughtUp(s);
     }
 
     private static Optional<Decision> giveUp(Situation s, TaskKind failed) {
@@ -253,7 +267,7 @@ final class SyncLeader {
         return s.then(
                 new Action.WriteSync(next, s.cluster().sync().map(Versioned::version)),
                 "%s: Setting leader to %s, quorum to %d of (%s)"
-                        .formatted(why, s.me(), next.quorum(), String.join(", ", next.voters())),
+                        .formatted(why, next.leader().orElseThrow(), next.quorum(), String.join(", ", next.voters())),
                 s.memory().with(s.memory().sync().writingKey(s)));
     }
 

@@ -67,6 +67,29 @@ class SyncScenariosTest {
         assertThat(run(demotionIsCanceled, Mutant.NONE)).isEmpty();
     }
 
+    /** Regression test for seed 1242004694, in which the only member of the /sync key was barred from elections. */
+    @Test
+    void aNewCloneThatCrashesDuringAManualFailoverIsElectedLater() {
+        Scenario crashAfterTheClaim = (cluster, primary, standbys) -> {
+            SimNode clone = standbys.get(0);
+            primary.crashMachine();
+            clone.postgres().sync.newClone = true;
+            cluster.liveness().suspendUntil(200 * SECOND);
+            runFor(cluster, 40);
+            cluster.failoverRequests().failOverTo(clone);
+            while (!cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow().contains("null")) {
+                assertThat(cluster.scheduler().now()).isLessThan(130 * SECOND);
+                runFor(cluster, 0.001);
+            }
+            clone.crashMachine();
+            cluster.dcs().operatorWrites(SimCluster.BASE + "/failover", "{}");
+            runFor(cluster, 40);
+            clone.startAgent();
+        };
+
+        assertThat(run(crashAfterTheClaim, Mutant.NONE)).isEmpty();
+    }
+
     private static Optional<Violation> run(Scenario scenario, Mutant mutant) {
         SimCluster cluster = new SimCluster(QUORUM, mutant.agents()::apply, mutant, false);
         try {
