@@ -85,6 +85,53 @@ class ShortLeaseTest {
     }
 
     /**
+     * The guard is armed for a ttl of 30 s, but the restarted agent begins with an outdated ttl of 5 s. It cannot take the deleted
+     * leader key, so it must stop PostgreSQL with the margin of the longer ttl. Regression test for seed 1242003865.
+     */
+    @Test
+    void anAgentWithAnOutdatedTtlStopsAnAdoptedPrimaryBeforeItsGuard() {
+        SimCluster cluster = new SimCluster(Setup.quiet(7, 5, 1, 1, 0), RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(40 * SECOND);
+            assertThat(cluster.operator().changeTtl(30)).isTrue();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode primary = cluster.primary().orElseThrow();
+
+            primary.crashAgent();
+            cluster.faults().mistakes().deleteLeaderKey();
+            primary.postgres().unreadableUntil = 100 * SECOND;
+            primary.restartLater(Duration.ofSeconds(1));
+            cluster.scheduler().runUntil(90 * SECOND);
+
+            assertThat(primary.postgres().acceptsWrites()).isFalse();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    /** A hardware watchdog with a fixed timeout would be refused if the guard's first deadline were much closer. */
+    @Test
+    void aNewLeaderRenewsItsLeaseBeforeItArmsTheGuard() {
+        SimCluster cluster = new SimCluster(Setup.quiet(7, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode next = cluster.nodes().get((cluster.primary().orElseThrow().index() + 1) % 3);
+
+            cluster.failoverRequests().failOverTo(next);
+            while (next.guard().deadlineNanos().isEmpty() && cluster.scheduler().now() < 120 * SECOND) {
+                cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND / 1000);
+            }
+
+            assertThat(next.guard().deadlineNanos().orElseThrow() - next.clock().monotonicNanos())
+                    .isGreaterThan(29 * SECOND);
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    /**
      * Even with a lease of only 2 s, a running agent must stop its primary before the guard process has to kill it; the
      * simulator fails the test otherwise. Regression test for seed 1001269.
      */
