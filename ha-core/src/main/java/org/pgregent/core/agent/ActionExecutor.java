@@ -208,7 +208,11 @@ final class ActionExecutor {
     }
 
     private boolean keepLeadership(Action.KeepLeadership keep, Context c) throws DcsException {
-        if (!lease.renewedInThisCycle() && !lease.renew(c.settings(), c.budget()::forRenewal)) {
+        // A hardware watchdog with a fixed timeout accepts only a deadline that is almost one ttl away.
+        boolean extendsDeadline = keep.armGuard() && !guard.hasLeaseDeadline();
+        if (!lease.renewedInThisCycle()
+                && (extendsDeadline || lease.isRenewalDue(c.settings()))
+                && !lease.renew(c.settings(), c.budget()::forRenewal)) {
             LOG.warn(
                     "Could not renew the DCS lease; retrying: {}",
                     lease.view().error().orElse("it has expired"));
@@ -220,7 +224,7 @@ final class ActionExecutor {
             }
             return false;
         }
-        if (keep.armGuard() && !guard.arm()) {
+        if (keep.armGuard() && !guard.hasLeaseDeadline() && !guard.arm()) {
             return false;
         }
         if (keep.status().isPresent() && isLeaseStillValid()) {

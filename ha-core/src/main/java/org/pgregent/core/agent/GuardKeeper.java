@@ -33,6 +33,13 @@ final class GuardKeeper {
         return guard.observe().isArmed();
     }
 
+    /** Whether the guard's deadline is that of the last lease renewal. */
+    boolean hasLeaseDeadline() {
+        GuardView seen = guard.observe();
+        WriteRight right = lease.view().writeRight();
+        return seen.isArmed() && !seen.endsBefore(right) && !seen.outlives(right);
+    }
+
     boolean isDeadlineNear(long nanos, SafeTimes times) {
         return acknowledged.isNear(times.stopMargin(), nanos) && !acknowledged.isNear(Duration.ZERO, nanos);
     }

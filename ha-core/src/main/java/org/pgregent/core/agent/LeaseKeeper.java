@@ -86,6 +86,10 @@ final class LeaseKeeper {
         return renewedInThisCycle;
     }
 
+    boolean isRenewalDue(Settings settings) {
+        return view.isRenewalDue(settings, clock.monotonicNanos());
+    }
+
     /**
      * Renews the lease if that is due or {@code urgent}, and returns true on success. If ttl has changed, requests a
      * new lease instead, unless {@code keep} is set because this node holds the leader key or may accept writes.
@@ -105,13 +109,7 @@ final class LeaseKeeper {
                 return true;
             }
         }
-        Duration interval = view.times()
-                .map(times -> times.longestSleep(settings.loopWait(), settings.retryTimeout()))
-                .orElse(settings.loopWait());
-        boolean due = view.renewedNanos()
-                .map(t0 -> clock.monotonicNanos() - t0 >= interval.toNanos())
-                .orElse(true);
-        boolean renewed = (due || urgent) && renew(settings, timeout);
+        boolean renewed = (urgent || isRenewalDue(settings)) && renew(settings, timeout);
         lossUnseen = false;
         return renewed;
     }

@@ -9,18 +9,20 @@ final class SleepCalculator {
 
     private static final Duration WHILE_CLIENTS_WAIT = Duration.ofMillis(500);
 
+    private static final Duration AFTER_QUERY = Duration.ofMillis(100);
+
     private SleepCalculator() {}
 
     /** Limits the sleep so that the agent wakes in time to renew its lease or to stop PostgreSQL. */
     static Duration sleep(Situation s, Action action, Memory next, Duration atMost) {
         long now = s.now().monotonicNanos();
-        Duration sleep = shorter(atMost, s.longestSleep());
+        // The members' answers wake the HA loop. A cycle before they have arrived would only delay their evaluation.
+        Duration sleep = shorter(action instanceof Action.ProbeMembers ? AFTER_QUERY : atMost, s.longestSleep());
         if (s.iLead()) {
-            sleep = shorter(
-                    sleep,
-                    s.now()
-                            .until(next.leader().lastRenewal().orElse(now)
-                                    + s.longestSleep().toNanos()));
+            long renewed = s.lease().isRenewalDue(s.settings(), now)
+                    ? next.leader().lastRenewal().orElse(now)
+                    : s.lease().renewedNanos().orElseThrow();
+            sleep = shorter(sleep, s.now().until(renewed + s.longestSleep().toNanos()));
         }
         if (s.node().mayBeWritable() && s.writeRight().exists()) {
             sleep = shorter(sleep, s.writeRight().leftAt(now));

@@ -42,6 +42,16 @@ public record LeaseView(
         return id.isPresent() && renewedNanos.isPresent() && times.isPresent();
     }
 
+    /** Whether the interval between two renewals has passed, or the last attempt has failed. */
+    public boolean isRenewalDue(Settings settings, long nanos) {
+        return !isHeld()
+                || error.isPresent()
+                || nanos - renewedNanos.get()
+                        >= times.get()
+                                .longestSleep(settings.loopWait(), settings.retryTimeout())
+                                .toNanos();
+    }
+
     /** Returns the permission to write until this lease expires and another node can take the leader key. */
     public WriteRight writeRight() {
         return isHeld()

@@ -103,8 +103,24 @@ final class LeaderKey {
         if ((!due || othersFirst) && history.isEmpty() && (armed || armedByFailsafe)) {
             return Optional.empty();
         }
-        Memory kept = s.memory().with(s.memory().leader().renewedAt(s.now().monotonicNanos()));
-        Action keep = new Action.KeepLeadership(arm, status(s), history);
+        long now = s.now().monotonicNanos();
+        boolean renewed = !s.lease().isRenewalDue(s.settings(), now);
+        Optional<StatusUpdate> status = status(s);
+        boolean guardIsCurrent =
+                armed && !(arm && s.node().guard().endsBefore(s.lease().writeRight()));
+        boolean renewedDuringTask = s.node()
+                .runningTask()
+                .filter(task -> s.lease().renewedNanos().orElseThrow() - task.startedNanos() >= 0)
+                .isPresent();
+        // The agent has renewed the lease before this decision. Only a renewal during a task is logged, as in Patroni.
+        if (renewed && guardIsCurrent && status.isEmpty() && history.isEmpty() && !renewedDuringTask) {
+            return Optional.empty();
+        }
+        Memory kept = s.memory()
+                .with(s.memory()
+                        .leader()
+                        .renewedAt(renewed ? s.lease().renewedNanos().orElseThrow() : now));
+        Action keep = new Action.KeepLeadership(arm, status, history);
         // Start the next HA cycle immediately, because this one was spent on the renewal.
         return s.then(keep, describe(s), kept);
     }
