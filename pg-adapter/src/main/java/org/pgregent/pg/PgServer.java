@@ -8,6 +8,7 @@ import java.util.SortedMap;
 import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ClientGate;
@@ -194,6 +195,9 @@ final class PgServer {
 
     void applyConfiguration(PostgresSettings settings, Deadline deadline)
             throws PostgresException, InterruptedException {
+        if (replaceOnlyStandbyNames(settings, deadline)) {
+            return;
+        }
         Map<String, String> former = files.values();
         // After the agent has reloaded its own configuration, reload PostgreSQL even if no generated file changes,
         // because the user may have edited files that only PostgreSQL reads.
@@ -232,6 +236,32 @@ final class PgServer {
             throw new PostgresException("a file included by " + files.conf() + " has an error, so its last valid"
                     + " values are used instead; correct the error that the previous warning names");
         }
+    }
+
+    /**
+     * Changes synchronous_standby_names with one login and without validating the configuration, because commits are waiting.
+     * Returns false if more must be done: other settings have changed too, clients must be held back, or the server has
+     * ignored the reload, for example because of an error in one of the user's files.
+     */
+    private boolean replaceOnlyStandbyNames(PostgresSettings settings, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        PgConfigFiles.RunAs role = files.role();
+        if (!settings.replacesNames()
+                || settings.isStrict()
+                || clientsHeld.isSet()
+                || !applied().configuration().equals(Optional.of(settings.fingerprint()))
+                || !files.writeIfOnlyNamesDiffer(settings, role)) {
+            return false;
+        }
+        writtenFor = role.standby() ? Role.REPLICA : Role.PRIMARY;
+        gate.around(false, () -> signalReload(deadline));
+        runReloadCallback(settings);
+        boolean loaded = changes.loadedStandbyNames(deadline.atMost(RELOAD))
+                .equals(settings.synchronous().orElseThrow().names());
+        if (!loaded) {
+            files.markReloadIgnored();
+        }
+        return loaded;
     }
 
     /** The files are already written, so without this mark no later HA cycle would see that the reload is missing. */
@@ -277,7 +307,11 @@ final class PgServer {
             clientsHeld.set(true);
         }
         reloadAndWait(clientsHeld.isSet(), deadline);
-        changes.requireStandbyNames(settings.synchronous().orElseThrow().names(), deadline);
+        StandbyNames loaded = changes.loadedStandbyNames(deadline);
+        if (!loaded.equals(settings.synchronous().orElseThrow().names())) {
+            throw new PostgresException("synchronous_standby_names is still '" + loaded
+                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
+        }
     }
 
     void admitClients(Deadline deadline) throws PostgresException, InterruptedException {
@@ -310,6 +344,7 @@ final class PgServer {
             signalReload(deadline);
             while (changes.lastReloadTime(deadline).equals(before)) {
                 if (reloadDeadline.hasPassed()) {
+                    files.markReloadIgnored();
                     throw new PostgresException(
                             "PostgreSQL did not reload its configuration: correct the errors shown in the pg_file_settings view");
                 }

@@ -94,6 +94,37 @@ class StandbyNamesIT {
         }
     }
 
+    @Test
+    void anErrorInAManuallyEditedFileDoesNotPreventAChangeOfTheSynchronousStandby() throws Exception {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary()) {
+            a.postgres.applyConfiguration(managed(StandbyNames.parse("gone"), true, false), LONG);
+            Path base = a.dataDir().resolve("postgresql.base.conf");
+            Files.writeString(base, Files.readString(base) + "wrok_mem = 1\n");
+
+            a.postgres.applyConfiguration(managed(B, true, false), LONG);
+
+            assertThat(a.view().sync().names()).isEqualTo(B);
+        }
+    }
+
+    /** If the agent's reload activated the empty value even briefly, the commit would be acknowledged without a standby. */
+    @Test
+    void aPendingAlterSystemIsNotActivatedByAChangeOfTheSynchronousStandby() throws Exception {
+        try (PgFixture a = new PgFixture(tempDir, "node-a").primary()) {
+            a.postgres.applyConfiguration(managed(B, true, false), LONG);
+            a.postgres.awaitStandbyNames(B, true, LONG);
+            a.sql("ALTER SYSTEM SET synchronous_standby_names = ''");
+            new Thread(new FutureTask<>(() -> a.query("SELECT lo_create(7)"))).start();
+            await("a waiting commit", () -> a.view().sync().waitingCommits() == 1);
+            StandbyNames both = StandbyNames.parse("2 (\"node-b\",c)");
+
+            a.postgres.applyConfiguration(managed(both, true, false), LONG);
+            a.postgres.awaitStandbyNames(both, true, LONG);
+
+            assertThat(a.view().sync().waitingCommits()).isOne();
+        }
+    }
+
     /**
      * A commit waits for a lost standby. When another standby that already has the commit becomes synchronous, the
      * agent must make it send a status reply, which releases the commit. The test disables all other causes of such a

@@ -119,17 +119,12 @@ public final class ConfigChanges {
                 statement -> LocalSql.text(statement, "SELECT pg_conf_load_time()"));
     }
 
-    /** Checks that new sessions have these names, and lets the new standbys confirm the commits that are waiting. */
-    public void requireStandbyNames(StandbyNames names, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        String shown = sql.run("querying synchronous_standby_names", deadline, statement -> {
+    /** Returns the names that a new session has, and lets those standbys confirm the commits that are waiting. */
+    public StandbyNames loadedStandbyNames(Deadline deadline) throws PostgresException, InterruptedException {
+        return sql.run("querying synchronous_standby_names", deadline, statement -> {
             statement.execute(TRIGGER_STANDBY_REPLY);
-            return LocalSql.text(statement, "SHOW synchronous_standby_names");
+            return StandbyNames.parse(LocalSql.text(statement, "SHOW synchronous_standby_names"));
         });
-        if (!StandbyNames.parse(shown).equals(names)) {
-            throw new PostgresException("synchronous_standby_names is still '" + shown
-                    + "' after a reload: check pg_file_settings for errors, and the server's command line");
-        }
     }
 
     /** Whether the server can parse pg_hba.conf. If it cannot, it keeps its current rules. */

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -325,5 +326,17 @@ public record ConfigPlan(
         String why = shown.equals(value) ? " (" + reason + ")" : "";
         return "Removing unexpected parameter=" + name.replaceAll("\\p{Cntrl}", " ") + " value=" + shown
                 + " from the config" + why;
+    }
+
+    /** Whether the other plan has every line of this one, except for the given parameters. */
+    boolean isPartOf(ConfigPlan other, Set<String> except) {
+        return parameters.entrySet().stream()
+                        .allMatch(line -> except.contains(line.getKey())
+                                || line.getValue().equals(other.parameters.get(line.getKey())))
+                && other.recovery.entrySet().containsAll(recovery.entrySet())
+                && commandLine.equals(other.commandLine)
+                && customConf.equals(other.customConf)
+                && hba.equals(other.hba)
+                && ident.equals(other.ident);
     }
 }

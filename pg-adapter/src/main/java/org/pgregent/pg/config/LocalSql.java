@@ -59,6 +59,12 @@ public final class LocalSql {
         return run(what, deadline.atMost(SHORT_TIMEOUT), heartbeat.get(), true, Optional.empty(), work);
     }
 
+    /** Like {@link #query} on a standby, where a login would delay the promotion, and otherwise like {@link #run}. */
+    public <T> T runBeforePromotion(String what, Deadline deadline, Work<T> work)
+            throws PostgresException, InterruptedException {
+        return standby.getAsBoolean() ? query(what, deadline, work) : run(what, deadline, work);
+    }
+
     /** Runs a long operation, such as a checkpoint, that is limited only by the deadline. */
     public <T> T runLong(String what, Deadline limit, Work<T> work) throws PostgresException, InterruptedException {
         return run(what, limit, Optional.empty(), false, Optional.empty(), work);

@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Predicate;
@@ -35,6 +36,7 @@ public final class PgConfigFiles {
     private static final int CHECKS = 8;
     private static final String LAST_VALID = "postgresql.last-valid.conf";
     static final String STANDBY_NAMES = "synchronous_standby_names";
+    private static final String STANDBY_SLOTS = "synchronized_standby_slots";
 
     private volatile PgConfig config;
     private final PgPass passwords;
@@ -48,6 +50,7 @@ public final class PgConfigFiles {
     // configuration is not validated again and its warnings are not repeated.
     private Optional<ConfigPlan> requestedPlan = Optional.empty();
     private volatile Optional<ConfigPlan> validatedPlan = Optional.empty();
+    private volatile boolean reloadIgnored;
     private Optional<String> loggedCleartextReason = Optional.empty();
 
     public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check, ConfigChanges changes) {
@@ -113,6 +116,29 @@ public final class PgConfigFiles {
         return changed || signalled;
     }
 
+    /** Writes a new synchronous_standby_names if all other lines have been validated before. Returns whether it did. */
+    public boolean writeIfOnlyNamesDiffer(PostgresSettings settings, RunAs role) throws PostgresException {
+        ConfigPlan plan = plan(settings, role);
+        String former = value(STANDBY_NAMES).orElse("");
+        String names = plan.parameters().get(STANDBY_NAMES);
+        if (former.equals(names)
+                || validatedPlan
+                        .filter(valid -> plan.isPartOf(valid, Set.of(STANDBY_NAMES, STANDBY_SLOTS)))
+                        .isEmpty()) {
+            return false;
+        }
+        try {
+            removeOverrides(settings);
+            AtomicFiles.write(conf.path(), render(plan, role), backups.mode());
+        } catch (IOException e) {
+            throw new PostgresException("cannot write PostgreSQL's configuration: " + DataDirectory.reason(e), e);
+        }
+        LOG.info("Changed {} from '{}' to '{}'", STANDBY_NAMES, former, names);
+        requestedPlan = Optional.of(plan);
+        validatedPlan = requestedPlan;
+        return true;
+    }
+
     /** Like {@link #write}, but does not create or remove standby.signal. Used before pg_rewind, for example. */
     public boolean prepare(PostgresSettings settings, RunAs role, Deadline deadline)
             throws PostgresException, InterruptedException {
@@ -128,17 +154,28 @@ public final class PgConfigFiles {
             boolean changed = writeConf(plan, role, deadline);
             changed |= writeRules("hba_file", "pg_hba.conf", plan.hba(), plan);
             changed |= writeRules("ident_file", "pg_ident.conf", plan.ident(), plan);
-            changed |= RecoveryFiles.strip(dataDir, RecoveryFiles::isRecoveryParameter);
-            if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
-                LOG.warn(
-                        "synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
-                changed = true;
-            }
+            changed |= removeOverrides(settings);
             warnAboutCleartext(settings);
             return changed;
         } catch (IOException e) {
             throw new PostgresException("cannot write PostgreSQL's configuration: " + DataDirectory.reason(e), e);
         }
+    }
+
+    /** Removes the parameters that the agent manages from postgresql.auto.conf, before a reload activates them. */
+    private boolean removeOverrides(PostgresSettings settings) throws IOException {
+        boolean changed = RecoveryFiles.strip(dataDir, RecoveryFiles::isRecoveryParameter);
+        if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
+            LOG.warn(
+                    "synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
+            changed = true;
+        }
+        return changed;
+    }
+
+    /** Makes the next write validate even an unchanged configuration, because an included file may have an error. */
+    public void markReloadIgnored() {
+        reloadIgnored = true;
     }
 
     /** Determines from the cluster settings whether connections to other nodes may send cleartext passwords. */
@@ -187,14 +224,15 @@ public final class PgConfigFiles {
             throws IOException, PostgresException, InterruptedException {
         String text = render(plan, role);
         ConfigPlan validated;
-        if (requestedPlan.equals(Optional.of(plan))) {
+        if (requestedPlan.equals(Optional.of(plan)) && !reloadIgnored) {
             validated = validatedPlan.orElse(plan);
         } else {
-            validated = text.equals(conf.text()) ? plan : validate(plan, role, deadline);
+            validated = text.equals(conf.text()) && !reloadIgnored ? plan : validate(plan, role, deadline);
             List<String> known = validatedPlan.map(ConfigPlan::warnings).orElse(List.of());
             validated.warnings().stream().filter(line -> !known.contains(line)).forEach(LOG::warn);
         }
         validatedPlan = Optional.of(validated);
+        reloadIgnored = false;
         // While the user's include files have an error, skip the cache, so that the next write checks them again.
         requestedPlan = Optional.of(plan).filter(any -> !usesLastValid());
         boolean changed = AtomicFiles.write(conf.path(), render(validated, role), backups.mode());
@@ -274,7 +312,7 @@ public final class PgConfigFiles {
             parameters.put(STANDBY_NAMES, names.toString());
             if (settings.replication().holdsConsumers() && PgVersions.FAILOVER_SLOTS.isIn(major)) {
                 // Both parameters change together, so every standby in the /sync key has what a consumer has received.
-                parameters.put("synchronized_standby_slots", names.slotNames());
+                parameters.put(STANDBY_SLOTS, names.slotNames());
             }
             plan = plan.withParameters(parameters, plan.commandLine());
         }

@@ -56,12 +56,12 @@ public final class WalSenders {
      * Waits until the WAL senders, and optionally the checkpointer, have loaded the new synchronous_standby_names. Each
      * sender releases commits by its own copy of the value, and the checkpointer decides whether sessions wait at all.
      *
-     * <p>Once a new session shows the value, the postmaster has sent SIGHUP to all processes. From then on, a process
+     * <p>A new session must have shown the value, so the postmaster has sent SIGHUP to all processes. A process then
      * counts as reloaded when it sleeps in its main loop again, or when its standby confirms newer WAL.
      */
     public void awaitStandbyNames(StandbyNames names, boolean checkpointerToo, Deadline deadline)
             throws PostgresException, InterruptedException {
-        sql.run("waiting for synchronous_standby_names", deadline, statement -> {
+        sql.runBeforePromotion("waiting for synchronous_standby_names", deadline, statement -> {
             String shown = LocalSql.text(statement, "SHOW synchronous_standby_names");
             if (!StandbyNames.parse(shown).equals(names)) {
                 throw new PostgresException("synchronous_standby_names is '" + shown + "', not '" + names + "'");
