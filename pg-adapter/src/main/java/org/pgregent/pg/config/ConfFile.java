@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -24,6 +25,11 @@ final class ConfFile {
     private static final Pattern ESCAPED = Pattern.compile("\\\\(.)|''");
 
     private final Path file;
+
+    /** The file is read in every HA cycle, but rarely changes. */
+    private volatile Parsed parsed = new Parsed("", Map.of());
+
+    private record Parsed(String text, Map<String, String> values) {}
 
     ConfFile(Path file) {
         this.file = file;
@@ -90,7 +96,13 @@ final class ConfFile {
 
     /** Returns the parameters in this postgresql.conf; empty if the agent did not generate the file. */
     Map<String, String> values() {
-        return values(text());
+        String text = text();
+        Parsed last = parsed;
+        if (!last.text().equals(text)) {
+            last = new Parsed(text, Collections.unmodifiableMap(values(text)));
+            parsed = last;
+        }
+        return last.values();
     }
 
     static Map<String, String> values(String text) {

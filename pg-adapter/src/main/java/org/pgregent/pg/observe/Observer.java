@@ -100,7 +100,7 @@ public final class Observer {
             errors.add(dataDirectory.interruptedCloneMessage());
         }
         // Without a postmaster, each of these calls scans /proc. For a stopped server, the first is enough.
-        boolean alive = process.isAnyAlive();
+        boolean alive = process.appearsAlive();
         Optional<ProcFs.Stat> postmaster = alive ? process.postmaster() : Optional.empty();
         boolean orphans = alive && postmaster.isEmpty() && process.isAnyAlive();
         if (orphans) {

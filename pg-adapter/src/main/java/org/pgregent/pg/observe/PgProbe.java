@@ -8,8 +8,10 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -20,9 +22,9 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
+import org.postgresql.PGStatement;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,6 +38,8 @@ public final class PgProbe implements AutoCloseable {
 
     /** The status query's timeout. If the server does not respond at all, the connection closes after twice as long. */
     private static final Duration STATEMENT_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final Map<Integer, String> QUERIES = new ConcurrentHashMap<>();
 
     public enum Outcome {
         ANSWERED,
@@ -167,9 +171,9 @@ public final class PgProbe implements AutoCloseable {
                 LOG.info("establishing a new patroni heartbeat connection to postgres");
                 PgVersions.warning(major).ifPresent(LOG::warn);
             }
-            try (PreparedStatement statement = open.prepareStatement(ProbeRow.sql(major))) {
-                statement.setArray(
-                        1, open.createArrayOf("text", Gucs.onCommandLine().toArray()));
+            try (PreparedStatement statement = open.prepareStatement(QUERIES.computeIfAbsent(major, ProbeRow::sql))) {
+                // Planning this query takes longer than executing it, so let the server keep the plan from the start.
+                statement.unwrap(PGStatement.class).setPrepareThreshold(1);
                 try (ResultSet rows = statement.executeQuery()) {
                     rows.next();
                     return new Answer(Outcome.ANSWERED, Optional.of(ProbeRow.read(rows)), Optional.empty());

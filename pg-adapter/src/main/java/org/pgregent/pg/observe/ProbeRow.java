@@ -20,6 +20,7 @@ import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.GucType;
+import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.PgVersions;
 
@@ -60,7 +61,7 @@ public record ProbeRow(
     record Setting(String name, String setting, GucType type, Optional<String> target) {}
 
     /**
-     * Returns the status query. Its bind parameter names the settings to return in addition to those pending a restart.
+     * Returns the status query. It includes the settings that are on the command line or pending a restart.
      * The query reads the role first and calls only functions valid for that role. On a standby, it checks whether
      * local WAL remains to be replayed, and only then reads the WAL position.
      *
@@ -105,7 +106,7 @@ public record ProbeRow(
                        (SELECT array_agg(ARRAY[name, setting, vartype, unit, CASE WHEN pending_restart THEN
                                  coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = lower(g.name)
                                             ORDER BY seqno DESC LIMIT 1), boot_val, '') END])
-                          FROM pg_settings g WHERE pending_restart OR name = ANY (?)) AS settings
+                          FROM pg_settings g WHERE pending_restart OR name = ANY ('{COMMAND_LINE}')) AS settings
                   FROM (SELECT pg_is_in_recovery() AS standby,
                              pg_last_wal_receive_lsn() IS NULL AND NOT EXISTS (
                                  SELECT FROM activity WHERE backend_type = 'startup'
@@ -114,6 +115,7 @@ public record ProbeRow(
                        CROSS JOIN pg_control_recovery() r CROSS JOIN pg_control_checkpoint() c
                        LEFT JOIN pg_stat_wal_receiver w ON true
                 """.replace("LOST", lost)
+                .replace("COMMAND_LINE", String.join(",", Gucs.onCommandLine()))
                 .replace("FAILOVER", copied ? "failover" : "false")
                 .replace("SYNCED", copied ? "synced" : "false");
     }

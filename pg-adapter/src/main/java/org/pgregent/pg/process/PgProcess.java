@@ -30,6 +30,7 @@ public final class PgProcess implements AutoCloseable {
     private static final Duration REAP_TIMEOUT = Duration.ofSeconds(3);
 
     private static final Duration SENDER_CHECK_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration STOPPED_MAX_AGE = Duration.ofSeconds(1);
 
     private final Programs programs;
     private final Path dataDir;
@@ -37,6 +38,9 @@ public final class PgProcess implements AutoCloseable {
     private final ServerProcesses processes;
     private final ExitWatcher watcher;
     private volatile ProcFs.Stat known;
+    private volatile SeenStopped seenStopped;
+
+    private record SeenStopped(ProcFs.Stat postmaster, OptionalLong pidInFile, Deadline valid) {}
 
     public PgProcess(Programs programs, Path dataDir, Path stateDir) {
         this.programs = programs;
@@ -91,6 +95,30 @@ public final class PgProcess implements AutoCloseable {
             LOG.debug("Cannot list processes; assuming that PostgreSQL is running", e);
             return true;
         }
+    }
+
+    /**
+     * Like {@link #isAnyAlive}, but trusts for a second that the server is still stopped if postmaster.pid has not
+     * changed. Every server writes that file first, and scanning /proc in each HA cycle would slow down a failover.
+     */
+    @SuppressWarnings("ReferenceEquality") // Each launch of a postmaster creates a new object.
+    public boolean appearsAlive() {
+        ProcFs.Stat postmaster = known;
+        if (postmaster != null && ProcFs.isAlive(postmaster)) {
+            return true;
+        }
+        OptionalLong pid = ServerProcesses.pidInFile(dataDir);
+        SeenStopped last = seenStopped;
+        if (last != null
+                && last.postmaster() == postmaster
+                && last.pidInFile().equals(pid)
+                && !last.valid().hasPassed()) {
+            return false;
+        }
+        Deadline valid = Deadline.in(STOPPED_MAX_AGE);
+        boolean alive = isAnyAlive();
+        seenStopped = alive ? null : new SeenStopped(postmaster, pid, valid);
+        return alive;
     }
 
     public void requireStopped(String purpose) throws PostgresException {
@@ -240,7 +268,8 @@ public final class PgProcess implements AutoCloseable {
             requestImmediateShutdown(postmaster.get(), quitDeadline(deadline));
         }
         // The postmaster has exited or hangs, so any remaining server processes can be killed.
-        while (isAnyAlive()) {
+        seenStopped = null;
+        while (appearsAlive()) {
             deadline.require("waiting for the killed PostgreSQL processes to exit");
             killAll();
             deadline.pause(POLL);

@@ -6,7 +6,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -14,6 +13,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.eclipse.jetty.http.HttpHeader;
 import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
@@ -36,6 +36,7 @@ final class EventHub implements AutoCloseable {
     private final ScheduledExecutorService thread;
     private final Set<EventClient> listeners = new HashSet<>();
     private volatile int listenerCount;
+    private volatile Supplier<Map<String, String>> current = Map::of;
     private Map<String, String> published = Map.of();
 
     EventHub(int listenersMax) {
@@ -57,16 +58,22 @@ final class EventHub implements AutoCloseable {
         return listenerCount;
     }
 
-    /** Takes the current data by event name, and sends the events that changed since the last call. */
-    void publish(Map<String, String> events) {
-        submit(() -> {
-            events.forEach((name, data) -> {
-                if (!data.equals(published.get(name))) {
-                    List.copyOf(listeners).forEach(listener -> listener.send(event(name, data)));
-                }
-            });
-            published = new LinkedHashMap<>(events);
+    /** Takes the current data by event name. It is computed only if there is a client to send it to. */
+    void publish(Supplier<Map<String, String>> events) {
+        current = events;
+        if (listenerCount > 0) {
+            Map<String, String> data = events.get();
+            submit(() -> sendChanges(data));
+        }
+    }
+
+    private void sendChanges(Map<String, String> events) {
+        events.forEach((name, data) -> {
+            if (!data.equals(published.get(name))) {
+                List.copyOf(listeners).forEach(listener -> listener.send(event(name, data)));
+            }
         });
+        published = events;
     }
 
     private static String event(String name, String data) {
@@ -88,6 +95,11 @@ final class EventHub implements AutoCloseable {
             EventClient listener = new EventClient(response, callback);
             listeners.add(listener);
             listenerCount = listeners.size();
+            if (listenerCount == 1) {
+                published = current.get();
+                // Older data for a client that has just left may still be queued.
+                submit(() -> sendChanges(current.get()));
+            }
             listener.send("retry: 1000\n\n");
             published.forEach((name, data) -> listener.send(event(name, data)));
         });

@@ -78,8 +78,8 @@ final class RegentApi {
         this.leaderChanges = new LeaderChangeTimings(name);
         board.onCycle(leaderChanges::onCycle);
         board.onCycle(decisions::onCycle);
-        board.onCycle(cycle -> topology.publish(ClusterEvents.topology(cycle.cluster(), cycle.holdsClients())));
-        board.onCycle(cycle -> events.publish(ClusterEvents.of(cycle, status.apply(cycle))));
+        board.onCycle(cycle -> topology.publish(() -> ClusterEvents.topology(cycle.cluster(), cycle.holdsClients())));
+        board.onCycle(cycle -> events.publish(() -> ClusterEvents.of(cycle, status.apply(cycle))));
     }
 
     EventHub events() {

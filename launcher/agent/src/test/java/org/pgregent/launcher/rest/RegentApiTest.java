@@ -233,7 +233,8 @@ class RegentApiTest {
             await(() -> api.regentApi().events().listeners() == 1);
             String payload = "x".repeat(1 << 20);
             for (int i = 0; i < 200; i++) {
-                api.regentApi().events().publish(Map.of("test", i + payload));
+                Map<String, String> event = Map.of("test", i + payload);
+                api.regentApi().events().publish(() -> event);
             }
             await(() -> api.regentApi().events().listeners() == 0);
             assertThat(stalled.isClosed()).isFalse();
