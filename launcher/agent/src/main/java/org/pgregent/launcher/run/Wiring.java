@@ -17,7 +17,6 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Guard;
-import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Tasks;
@@ -74,7 +73,7 @@ final class Wiring extends AbstractModule {
         bind(Waker.class).in(Singleton.class);
         bind(Tasks.class).to(ThreadTasks.class).in(Singleton.class);
         bind(Meters.class).in(Singleton.class);
-        bind(Peers.class).to(HttpPeers.class);
+
         bind(Postgres.class).to(PgPostgres.class);
         bind(Guard.class).to(GuardProcess.class);
     }
@@ -209,7 +208,7 @@ final class Wiring extends AbstractModule {
             Dcs dcs,
             Postgres postgres,
             GuardProcess guard,
-            Peers peers,
+            HttpPeers peers,
             HttpFailsafe failsafe,
             Clock clock,
             Tasks tasks,
@@ -239,6 +238,7 @@ final class Wiring extends AbstractModule {
         agent.statusBoard().onCycle(postmaster::save);
         agent.statusBoard().onCycle(new ClusterConfigHints()::onCycle);
         agent.statusBoard().onCycle(services::onCycle);
+        agent.statusBoard().onCycle(cycle -> peers.connectBeforeElection(cycle.cluster(), local.name()));
         return agent;
     }
 

@@ -19,11 +19,14 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.Peers;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
@@ -41,6 +44,7 @@ public final class HttpPeers implements Peers {
     private record TlsClient(TlsFiles tlsFiles, HttpClient client) {}
 
     private volatile TlsClient tlsClient;
+    private Optional<String> lastRequest = Optional.empty();
 
     public HttpPeers(TlsFiles tlsFiles) throws IOException {
         this.tlsClient = tlsClient(tlsFiles);
@@ -135,6 +139,27 @@ public final class HttpPeers implements Peers {
         CompletableFuture.allOf(answers.toArray(CompletableFuture[]::new))
                 .thenRun(() -> done.accept(
                         answers.stream().map(CompletableFuture::join).toList()));
+    }
+
+    /**
+     * Queries the other members once when a switchover is requested. That opens the connections for the election while
+     * the primary still accepts writes. Called only by the HA loop thread.
+     */
+    public void connectBeforeElection(ClusterView cluster, NodeName self) {
+        Optional<String> request = cluster.failover()
+                .filter(key ->
+                        key.value().isSwitchover() && key.value().scheduledAt().isEmpty())
+                .map(Versioned::version);
+        if (request.isPresent() && !request.equals(lastRequest) && !cluster.isLeader(self)) {
+            query(
+                    cluster.members().stream()
+                            .filter(member -> !member.name().equals(self))
+                            .flatMap(member -> member.apiUrl().map(url -> new Peer(member.name(), url)).stream())
+                            .toList(),
+                    PROBE_TIMEOUT,
+                    answers -> {});
+        }
+        lastRequest = request;
     }
 
     private CompletableFuture<PeerAnswer> query(Peer peer, Duration timeout) {
