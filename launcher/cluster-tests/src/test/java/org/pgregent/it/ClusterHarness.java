@@ -176,7 +176,7 @@ public final class ClusterHarness implements AutoCloseable {
 
     /** Returns the named section of a configuration as a mutable map. */
     @SuppressWarnings("unchecked")
-    static Map<String, Object> section(Map<String, Object> config, String name) {
+    public static Map<String, Object> section(Map<String, Object> config, String name) {
         return (Map<String, Object>) config.get(name);
     }
 
