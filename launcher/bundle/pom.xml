@@ -36,6 +36,11 @@
       <groupId>net.java.dev.jna</groupId>
       <artifactId>jna</artifactId>
     </dependency>
+    <!-- Reads class files, for which Java 17 has no API. -->
+    <dependency>
+      <groupId>org.ow2.asm</groupId>
+      <artifactId>asm</artifactId>
+    </dependency>
     <!-- Issues certificates, for which the JDK has no API. -->
     <dependency>
       <groupId>org.bouncycastle</groupId>

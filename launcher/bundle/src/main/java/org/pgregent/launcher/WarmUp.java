@@ -1,6 +1,7 @@
 package org.pgregent.launcher;
 
 import java.io.IOException;
+import java.lang.invoke.LambdaConversionException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -55,6 +56,9 @@ final class WarmUp implements Callable<Integer> {
 
     /** All classes of these packages are loaded explicitly, because the short warm-up run uses only some. */
     private static final List<String> BY_NAME = List.of("org/pgregent/", "org/postgresql/");
+
+    private static final List<String> USED_IN_FAILOVER =
+            List.of("org.pgregent.core.", "org.pgregent.pg.", "org.pgregent.dcs.", "org.pgregent.launcher.rest.");
 
     @Override
     public Integer call() throws IOException, InterruptedException {
@@ -148,8 +152,11 @@ final class WarmUp implements Callable<Integer> {
                     .toList();
             for (String name : names) {
                 try {
-                    Class.forName(name, false, WarmUp.class.getClassLoader());
-                } catch (ClassNotFoundException | LinkageError incomplete) {
+                    Class<?> loaded = Class.forName(name, false, WarmUp.class.getClassLoader());
+                    if (USED_IN_FAILOVER.stream().anyMatch(name::startsWith)) {
+                        LambdaLinker.link(loaded);
+                    }
+                } catch (ReflectiveOperationException | LambdaConversionException | LinkageError incomplete) {
                     LOG.debug("Could not load class {} during warm-up: {}", name, incomplete.toString());
                 }
             }

@@ -101,7 +101,25 @@ class AllDcsClientsIT {
         List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
         assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "")
                         .succeeds())
-                .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method");
+                .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method", "VFORK");
+    }
+
+    /** No switchover occurs during the warm-up. The variable also makes java -version print an additional first line. */
+    @ParameterizedTest
+    @MethodSource("javaHomes")
+    void theClassDataArchiveHasTheLambdasOfASwitchover(Path javaHome) throws Exception {
+        Path log = directory.resolve("classes.log");
+        Map<String, String> environment =
+                Map.of("JAVA_HOME", javaHome.toString(), "_JAVA_OPTIONS", "-Xlog:class+load:file=" + log);
+        List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
+
+        assertThat(SetupProcess.start(directory, command, environment, "").succeeds())
+                .doesNotContain("sun.misc.Unsafe");
+
+        assertThat(Files.readAllLines(log))
+                .filteredOn(line -> line.contains("rules.Successor$$Lambda"))
+                .isNotEmpty()
+                .allMatch(line -> line.contains("shared objects file"));
     }
 
     private static Optional<Path> java25() throws IOException {

@@ -1,5 +1,7 @@
 package org.pgregent.launcher.process;
 
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -36,10 +38,32 @@ public final class Jvm {
 
     /** Sets system properties that the user has not set. Must be called before the first subprocess or DNS lookup. */
     public static void setDefaults() {
-        // Start processes with fork, because the default, jspawnhelper, fails if the JRE is updated at run time.
-        System.getProperties().putIfAbsent("jdk.lang.Process.launchMechanism", "FORK");
+        chooseLaunchMechanism();
+        // Netty would reserve buffers in chunks of 4 MB, but messages of the DCS are small.
+        System.getProperties().putIfAbsent("io.netty.allocator.maxOrder", "4");
         // During a DNS outage, keep using the last known addresses for up to a week (Java 21 and later).
         System.getProperties().putIfAbsent("sun.net.inetaddr.stale.ttl", "604800");
+    }
+
+    /**
+     * The default mechanism runs jspawnhelper, which fails if the JRE is updated at run time. Of the others, vfork is
+     * preferred, because after each fork the JVM takes a page fault on every page that it writes to.
+     */
+    private static void chooseLaunchMechanism() {
+        String mechanism = Runtime.version().feature() <= 25 ? "VFORK" : "FORK";
+        if (System.getProperties().putIfAbsent("jdk.lang.Process.launchMechanism", mechanism) != null) {
+            return;
+        }
+        // Java 25 prints a deprecation notice when it reads the property, and the user could do nothing about it.
+        PrintStream err = System.err;
+        System.setErr(new PrintStream(OutputStream.nullOutputStream()));
+        try {
+            Class.forName("java.lang.ProcessImpl");
+        } catch (ClassNotFoundException e) {
+            err.println("regent: this JVM may be unable to start programs after a Java update: " + e);
+        } finally {
+            System.setErr(err);
+        }
     }
 
     /** Returns the java command with its options, which must be the same when the CDS archive is created and used. */
