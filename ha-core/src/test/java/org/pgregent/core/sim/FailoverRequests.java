@@ -50,6 +50,9 @@ final class FailoverRequests {
     /** The node that last acquired the leader key, if a request named it as the candidate at that time. */
     private Optional<SimNode> requestedLeader = Optional.empty();
 
+    /** The node that last acquired the leader key, if it did so outside a pause for a switchover without a candidate. */
+    private Optional<SimNode> switchoverWinner = Optional.empty();
+
     private int handovers;
     private int completed;
 
@@ -97,6 +100,19 @@ final class FailoverRequests {
      */
     boolean named(SimNode node) {
         return lately(named, node);
+    }
+
+    /** A pause does not cancel a switchover whose winner has the leader key, because no primary would be left. */
+    boolean mayBePromotedInPause(SimNode node) {
+        return named(node) || switchoverWinner.equals(Optional.of(node)) && isOpenSwitchoverPending();
+    }
+
+    private boolean isOpenSwitchoverPending() {
+        return currentRequest()
+                .filter(request -> !request.scheduled()
+                        && request.leader().isPresent()
+                        && request.candidate().isEmpty())
+                .isPresent();
     }
 
     private boolean lately(Map<String, Long> namedAt, SimNode node) {
@@ -281,6 +297,8 @@ final class FailoverRequests {
      */
     void taken(SimNode node, long sentAt) {
         requestedLeader = Optional.of(node).filter(this::named);
+        switchoverWinner = Optional.of(node)
+                .filter(any -> isOpenSwitchoverPending() && !cluster.operator().isPauseSet());
         Optional<String> candidate =
                 currentRequest().filter(o -> !o.scheduled()).flatMap(Request::candidate);
         boolean inTime = pending.filter(Release::requested)

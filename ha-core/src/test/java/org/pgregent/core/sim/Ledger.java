@@ -216,7 +216,7 @@ final class Ledger {
                     Invariant.PRE_PROMOTE_RESPECTED,
                     node.name() + " is being promoted although pre_promote did not allow it");
         }
-        if (cluster.operator().isPausedForAll() && !cluster.failoverRequests().named(node)) {
+        if (cluster.operator().isPausedForAll() && !cluster.failoverRequests().mayBePromotedInPause(node)) {
             cluster.violated(
                     Invariant.NO_PROMOTION_IN_PAUSE, node.name() + " is being promoted while the cluster is paused");
         }
