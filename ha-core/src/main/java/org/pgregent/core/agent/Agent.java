@@ -288,6 +288,9 @@ public final class Agent implements AutoCloseable {
         // If the read has failed, this is the last known leader.
         if (extend && cluster.isLeader(local.name())) {
             guard.arm();
+        } else if (extend) {
+            budget.endBy(
+                    guard.acknowledged().writeRight(lease.view().writeRight().times()));
         }
         return cluster;
     }

@@ -48,6 +48,13 @@ final class CycleBudget {
         endNanos = clock.monotonicNanos() + limit.toNanos();
     }
 
+    /** Shortens this cycle, if necessary, so that the next one can stop PostgreSQL before the permission expires. */
+    void endBy(WriteRight right) {
+        if (right.stopAtNanos() - endNanos < 0) {
+            endNanos = right.stopAtNanos();
+        }
+    }
+
     /** Returns the timeout for a DCS call that starts now, or zero if no time is left. */
     Duration nextTimeout() {
         Duration limit = beginCall();

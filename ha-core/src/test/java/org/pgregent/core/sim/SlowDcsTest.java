@@ -2,9 +2,17 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.spi.WriteResult;
 
 /**
  * Tests a cluster whose DCS answers every request slowly for over ten minutes. Renewing a lease takes two round trips
@@ -37,6 +45,56 @@ class SlowDcsTest {
             } finally {
                 cluster.scheduler().close();
             }
+        }
+    }
+
+    /**
+     * The leader key is deleted during a renewal, so the guard keeps its deadline, and all later writes time out. The agent
+     * must stop PostgreSQL by that deadline, not by that of the lease. Regression test for seed 1243001473.
+     */
+    @Test
+    void aPrimaryThatCannotRetakeItsDeletedKeyIsStoppedBeforeTheGuardActs() {
+        Mutant losesKey = Mutant.ports(
+                "loses-key",
+                "",
+                "",
+                (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingDcs(ports.dcs()) {
+                    private boolean deleted;
+
+                    @Override
+                    public boolean renew(Lease lease, Duration timeout) throws DcsException {
+                        if (!deleted
+                                && node.cluster().scheduler().now() > 90 * SECOND
+                                && node.postgres().acceptsWrites()) {
+                            node.cluster().faults().mistakes().deleteLeaderKey();
+                            deleted = true;
+                        }
+                        return real.renew(lease, timeout);
+                    }
+
+                    @Override
+                    public WriteResult put(
+                            String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                            throws DcsException {
+                        if (deleted) {
+                            node.cluster().scheduler().current().sleep(timeout.toNanos());
+                            throw new DcsUnavailableException("timed out");
+                        }
+                        return real.put(key, value, expect, lease, timeout);
+                    }
+                }));
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, losesKey, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode primary = cluster.primary().orElseThrow();
+
+            cluster.faults().slowDcs(800 * MILLI, 120 * SECOND);
+            cluster.scheduler().runUntil(120 * SECOND);
+
+            assertThat(primary.postgres().acceptsWrites()).isFalse();
+        } finally {
+            cluster.scheduler().close();
         }
     }
 
