@@ -280,8 +280,10 @@ final class Bootstrap {
                             new Action.RecordInitialize(id, s.node().claim()),
                             "initdb has finished: writing the system identifier to the initialize key"));
         }
-        // After initdb, take the leader key without an election only if no leader has written /status yet.
-        boolean neverHadLeader = s.cluster().status().isEmpty();
+        // After initdb, take the leader key without an election only if there has never been a leader. A missing
+        // /status key does not prove that, because the DCS may have lost its data while another node was primary.
+        boolean neverHadLeader =
+                s.cluster().status().isEmpty() && s.memory().dcs().lastLeader().isEmpty();
         boolean recorded = s.cluster().systemId().isPresent() && !s.systemIdMismatch();
         if (neverHadLeader
                 && recorded

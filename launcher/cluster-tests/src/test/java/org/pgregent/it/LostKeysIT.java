@@ -4,6 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -69,10 +73,7 @@ class LostKeysIT {
             harness.await("the /config key", configured);
 
             harness.freezeAgent(primary);
-            for (String lease : etcd.ctl(0, "lease", "list").lines().skip(1).toList()) {
-                etcd.ctl(0, "lease", "revoke", lease);
-            }
-            etcd.ctl(0, "del", "--prefix", PREFIX);
+            wipe(etcd);
             harness.thawAgent(primary);
 
             harness.await(
@@ -124,6 +125,60 @@ class LostKeysIT {
             harness.awaitWritesOn(next, frozen);
             harness.await("the guard to kill the former primary", () -> !harness.isPostgresAlive(old));
             harness.assertNoSplitBrain(old, next, frozen);
+        }
+    }
+
+    /**
+     * The node that ran initdb loses the leader key when the DCS first loses its data. After the second loss, it must not
+     * take the key without an election, as it did after initdb. The simulator found this case with seed 1244001160.
+     */
+    @Test
+    void theNodeThatRanInitdbWaitsForThePrimaryAfterTheDcsLosesItsData() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("founder", 2, new LocalCluster.Timers(TTL, 1, 3))
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            harness.startWriters();
+            DemoNode first = SyncSteps.awaitWrites(harness);
+            String systemId = harness.awaitValue(first, "SELECT system_identifier FROM pg_control_system()");
+            harness.freezeAgent(first);
+            wipe(etcd);
+            // A full etcd accepts no writes, so the primary cannot register again.
+            HttpRequest alarm = HttpRequest.newBuilder(
+                            URI.create("http://" + etcd.hosts().get(0) + "/v3/maintenance/alarm"))
+                    .POST(HttpRequest.BodyPublishers.ofString(
+                            "{\"action\": \"ACTIVATE\", \"memberID\": 1, \"alarm\": \"NOSPACE\"}"))
+                    .build();
+            assertThat(HttpClient.newHttpClient()
+                            .send(alarm, HttpResponse.BodyHandlers.ofString())
+                            .body())
+                    .contains("NOSPACE");
+            harness.thawAgent(first);
+            harness.awaitInLog(first, "the DCS has lost all its data");
+            harness.freezeAgent(first);
+            harness.killPostgres(first);
+            etcd.ctl(0, "alarm", "disarm");
+            DemoNode second = harness.nodesExcept(first).get(0);
+            harness.awaitWritesOn(second, System.nanoTime());
+            harness.thawAgent(first);
+            harness.awaitAllStreaming();
+
+            // The new primary's agent hangs just after it has registered the cluster again.
+            harness.freezeAgent(second);
+            long frozen = System.nanoTime();
+            wipe(etcd);
+            etcd.ctl(0, "put", PREFIX + "initialize", systemId);
+
+            harness.awaitWritesOn(first, frozen);
+            harness.await("the guard to kill the former primary", () -> !harness.isPostgresAlive(second));
+            harness.assertNoSplitBrain(second, first, frozen);
+        }
+    }
+
+    private static void wipe(EtcdServer etcd) throws Exception {
+        etcd.ctl(0, "del", "--prefix", PREFIX);
+        for (String id : etcd.ctl(0, "lease", "list").lines().skip(1).toList()) {
+            etcd.ctl(0, "lease", "revoke", id);
         }
     }
 
