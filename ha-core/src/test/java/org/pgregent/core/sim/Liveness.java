@@ -185,9 +185,11 @@ final class Liveness {
                 && (cluster.operator().wantsSynchronousMode()
                         || cluster.dcs().text(SimCluster.BASE + "/config").isEmpty())
                 && cluster.nodes().stream()
-                        .anyMatch(leader ->
-                                (!living.contains(leader) || leader.postgres().isUnreadable())
-                                        && node.reports("following a leader (" + leader.name() + ")"));
+                        .anyMatch(leader -> (!living.contains(leader)
+                                        || leader.postgres().isUnreadable())
+                                && (node.reports("following a leader (" + leader.name() + ")")
+                                        // The leader has just released its key, and has not yet updated its member key.
+                                        || node.reports(leader.name() + " was about to be promoted")));
     }
 
     private static boolean couldReplace(SimNode node, PgServer leader) {
