@@ -98,7 +98,9 @@ public final class Race {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
         // A hanging primary is killed when it steps down, so it cannot vote in the quorum election that follows.
         // Without enough other votes, no standby could win, and this node would only be restarted.
-        boolean mayVote = s.postgres().standbySignal() || s.postgres().runsAsPrimary();
+        // A node without a usable data directory cannot start again to vote either.
+        boolean mayVote =
+                s.hasData() && (s.postgres().standbySignal() || s.postgres().runsAsPrimary());
         return firstVerdict(
                 () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
                         .filter(answer -> others(s).contains(answer.name()) && !answer.writable())

@@ -90,6 +90,19 @@ class SyncScenariosTest {
         assertThat(run(crashAfterTheClaim, Mutant.NONE)).isEmpty();
     }
 
+    /** The remaining standby would need the primary's vote. Regression test for seed 1245002613. */
+    @Test
+    void aPrimaryThatCouldNotStartAgainDoesNotCountItsOwnVote() {
+        Scenario unreadable = (cluster, primary, standbys) -> {
+            standbys.get(0).crashAgent();
+            primary.postgres().unreadableUntil = 80 * SECOND;
+            runFor(cluster, 19);
+            assertThat(primary.postgres().acceptsWrites()).isTrue();
+        };
+
+        assertThat(run(unreadable, Mutant.NONE)).isEmpty();
+    }
+
     private static Optional<Violation> run(Scenario scenario, Mutant mutant) {
         SimCluster cluster = new SimCluster(QUORUM, mutant.agents()::apply, mutant, false);
         try {
