@@ -225,7 +225,7 @@ class FailsafeTest {
                     cut(leader, cluster.network().dcs(), 6);
                     cluster.faults().mistakes().wipeDcs();
                 },
-                "acquiring the leader key");
+                "acquired session lock as a leader");
     }
 
     /** The guard has the shorter deadline before the key has moved, so the HA cycles must end in time for it. */
