@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.rules.RuleBook;
@@ -24,6 +25,7 @@ class SimulationTest {
 
     private static final int SEEDS = 600;
     private static final int SAMPLE = 12;
+    private static final long SECOND = 1_000_000_000L;
 
     static Simulation of(long seed) {
         return Simulation.of(seed)
@@ -34,7 +36,7 @@ class SimulationTest {
     @Test
     void invariantsHoldUnderRandomFaultsAndTheClusterRecovers() {
         long[] sums = new long[6];
-        Set<String> decided = new TreeSet<>();
+        Set<String> decided = new TreeSet<>(rulesWhenTheGuardMissesARenewal());
         Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run()).untilFirstFailure(1, SEEDS, result -> {
             sums[0] += result.leaders();
             sums[1] += result.acknowledged();
@@ -58,6 +60,38 @@ class SimulationTest {
                 .as("completed switchovers and failovers, out of " + sums[2])
                 .isGreaterThan(sums[2] * 9 / 10);
         assertEveryRuleDecided(decided);
+    }
+
+    /** The guard misses a deadline just before a DCS outage. Random faults produce this too rarely for 600 seeds. */
+    private static Set<String> rulesWhenTheGuardMissesARenewal() {
+        AtomicLong missedAt = new AtomicLong();
+        Mutant misses = Mutant.ports(
+                "misses-renewal",
+                "",
+                "",
+                (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingGuard(ports.guard()) {
+                    @Override
+                    public boolean arm(long deadlineNanos, Duration killMargin, Duration timeout) {
+                        long now = node.cluster().scheduler().now();
+                        if (now > 60 * SECOND && missedAt.compareAndSet(0, now)) {
+                            SimNetwork network = node.cluster().network();
+                            network.cut(node.index(), network.dcs(), now + 30 * SECOND);
+                        }
+                        return now - missedAt.get() > SECOND && super.arm(deadlineNanos, killMargin, timeout);
+                    }
+                }));
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, misses, false);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(71 * SECOND);
+            cluster.scheduler().runUntil(missedAt.get() + 22 * SECOND);
+            assertThat(cluster.primary())
+                    .as("the primary after the guard's former deadline")
+                    .isPresent();
+            return cluster.rulesThatDecided();
+        } finally {
+            cluster.scheduler().close();
+        }
     }
 
     private static void assertEveryRuleDecided(Set<String> decided) {

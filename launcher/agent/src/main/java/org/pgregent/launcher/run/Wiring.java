@@ -73,7 +73,6 @@ final class Wiring extends AbstractModule {
         bind(Waker.class).in(Singleton.class);
         bind(Tasks.class).to(ThreadTasks.class).in(Singleton.class);
         bind(Meters.class).in(Singleton.class);
-
         bind(Postgres.class).to(PgPostgres.class);
         bind(Guard.class).to(GuardProcess.class);
     }
