@@ -26,8 +26,8 @@ final class GuardPipe implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
     private static final String CLOSED = "closed";
 
-    /** A reply from the guard process. {@code watchdog} is the hardware watchdog's state, if the guard reports one. */
-    record Answer(boolean accepted, Optional<Long> deadlineMillis, Optional<String> watchdog) {}
+    /** A reply from the guard process. The meaning of {@code detail}, the optional fourth field, depends on the command. */
+    record Answer(boolean accepted, Optional<Long> deadlineMillis, Optional<String> detail) {}
 
     private final RandomAccessFile commands;
     private final RandomAccessFile answers;

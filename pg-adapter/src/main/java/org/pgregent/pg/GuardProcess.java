@@ -49,6 +49,7 @@ public final class GuardProcess implements Guard, AutoCloseable {
     private ProcFs.Stat guard;
     private GuardPipe pipe;
     private Optional<Long> deadlineNanos = Optional.empty();
+    /** The margin of the last acknowledged deadline; zero if an earlier agent armed a guard that does not report it. */
     private Duration margin = Duration.ZERO;
 
     public GuardProcess(PgConfig config) {
@@ -82,7 +83,7 @@ public final class GuardProcess implements Guard, AutoCloseable {
     /** Returns the guard's state. A guard that is suspended (SIGSTOP) cannot act, so it is reported as absent. */
     @Override
     public synchronized GuardView observe() {
-        return isOperational() ? new GuardView(true, deadlineNanos, watchdog.hasFailed()) : GuardView.ABSENT;
+        return isOperational() ? new GuardView(true, deadlineNanos, margin, watchdog.hasFailed()) : GuardView.ABSENT;
     }
 
     private boolean isOperational() {
@@ -148,7 +149,6 @@ public final class GuardProcess implements Guard, AutoCloseable {
 
     @Override
     public synchronized boolean arm(long newDeadlineNanos, Duration killMargin, Duration timeout) {
-        margin = killMargin;
         // Round the deadline down and the margin up, so that the guard kills PostgreSQL early rather than late.
         long deadlineMillis = Math.floorDiv(newDeadlineNanos, NANOS_PER_MILLI);
         long marginMillis = (killMargin.toNanos() + NANOS_PER_MILLI - 1) / NANOS_PER_MILLI;
@@ -160,10 +160,11 @@ public final class GuardProcess implements Guard, AutoCloseable {
         if (answer.isEmpty()) {
             return false;
         }
-        if (!device.isEmpty() && answer.get().watchdog().isEmpty()) {
+        margin = killMargin;
+        if (!device.isEmpty() && answer.get().detail().isEmpty()) {
             return replaceOlderVersion(deadline);
         }
-        answer.get().watchdog().ifPresentOrElse(watchdog::reported, watchdog::closed);
+        answer.get().detail().ifPresentOrElse(watchdog::reported, watchdog::closed);
         return true;
     }
 
@@ -227,6 +228,9 @@ public final class GuardProcess implements Guard, AutoCloseable {
         ProcFs.Stat target = guard;
         Optional<GuardPipe.Answer> answer = pipe.request(verb, arguments, deadline, () -> ProcFs.isAlive(target));
         answer.ifPresent(reply -> deadlineNanos = reply.deadlineMillis().map(millis -> millis * NANOS_PER_MILLI));
+        answer.filter(reply -> verb.equals("ping"))
+                .flatMap(GuardPipe.Answer::detail)
+                .ifPresent(millis -> margin = Duration.ofMillis(Long.parseLong(millis)));
         return answer;
     }
 

@@ -17,7 +17,8 @@
 #                     only timeouts below LEAST seconds is not used. The reply has a fourth field: the device's timeout, "closed",
 #                     or the reason why it cannot be used. Without these arguments the device is closed.
 #   disarm N          clears the deadline
-#   ping N PID START  identifies the agent's process by its pid and start time
+#   ping N PID START  identifies the agent's process by its pid and start time. If there is a deadline, the reply has a fourth
+#                     field: the margin G, which a restarted agent needs to stop PostgreSQL before the guard does.
 #   quit N            makes the guard remove its FIFOs and exit
 # Replies go to the FIFO "answers": "ok N D" or "no N D", where D is the current deadline or "none".
 # After D the guard kills every server that starts in the data directory, until a new deadline or "disarm" arrives. It spares only
@@ -340,7 +341,7 @@ obey() {
             answer ok "$n" "${5:+$watchdog}"
             note_postmaster ;;
         disarm) deadline= held= postmaster= prey=(); exec 5<&-; close_device; rearm; answer ok "$n" ;;
-        ping) agent=$3 agent_start=$4 attended=$now; answer ok "$n" ;;
+        ping) agent=$3 agent_start=$4 attended=$now; answer ok "$n" "${deadline:+$margin}" ;;
         quit) answer ok "$n"; leave ;;
         *) answer no "$n" ;;
     esac

@@ -315,7 +315,7 @@ class GuardIT {
     }
 
     @Test
-    void aNewAgentTakesTheGuardOverWithItsDeadline() throws Exception {
+    void aNewAgentTakesTheGuardOverWithItsDeadlineAndMargin() throws Exception {
         node.guard.ensure(LONG);
         long deadline = in(Duration.ofMinutes(5));
         node.guard.arm(deadline, MARGIN, LONG);
@@ -327,7 +327,7 @@ class GuardIT {
             assertThat(next.observe()).isEqualTo(GuardView.ABSENT);
             assertThat(next.ensure(LONG)).isTrue();
             assertThat(guardPid()).isEqualTo(pid);
-            assertThat(next.observe()).isEqualTo(new GuardView(true, java.util.Optional.of(deadline)));
+            assertThat(next.observe()).isEqualTo(new GuardView(true, java.util.Optional.of(deadline), MARGIN, false));
         }
     }
 

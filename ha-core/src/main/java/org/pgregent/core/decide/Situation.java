@@ -97,10 +97,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     public WriteRight writeRight() {
         boolean leaseCounts = !lease().lost() && (cluster.reachable() || iLedBeforeTheOutage());
         WriteRight byLease = leaseCounts ? lease().writeRight() : WriteRight.NONE;
-        if (nobodyLeads() && node.guard().isArmed() && node.guard().endsBefore(byLease)) {
-            // With no leader key, the guard's deadline is not extended, so it limits the permission to write.
-            byLease = new WriteRight(
-                    byLease.source(), node.guard().deadlineNanos().orElseThrow(), guardTimes());
+        boolean keyIsMissing = nobodyLeads() || holdsKeyOnFormerLease() && !hasData();
+        if (keyIsMissing && node.guard().isArmed() && node.guard().endsBefore(byLease)) {
+            // Until the leader key is attached to this lease, the guard's deadline is not extended.
+            byLease = node.guard().writeRight(times());
         }
         WriteRight adopted = adopted();
         WriteRight own = byLease.or(failsafe().right());
@@ -121,20 +121,6 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Returns the margins that apply to the guard's deadline. An agent that could not read its saved configuration may
-     * have requested a shorter lease than the one for which its predecessor armed the guard.
-     */
-    private SafeTimes guardTimes() {
-        boolean armedForLonger = node.guard()
-                .deadlineNanos()
-                .filter(deadline ->
-                        deadline - memory.startedNanos() > times().safeTtl().toNanos())
-                .isPresent();
-        boolean leaseTooShort = lease().outdated() && times().safeTtl().compareTo(settings.ttl()) < 0;
-        return armedForLonger && leaseTooShort && !memory.leader().everLed() ? SafeTimes.of(settings.ttl()) : times();
-    }
-
-    /**
      * Returns the permission to write for a primary that was already running when this agent started, until the agent
      * becomes leader. It lasts until shortly before the guard's deadline, which the previous agent process set. If the
      * guard has no deadline, it lasts for one retry_timeout, and only while the DCS is reachable.
@@ -146,7 +132,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
             return WriteRight.NONE;
         }
         if (node.guard().isArmed() || guardChecked && !cluster.reachable()) {
-            return node.guard().writeRight(nobodyLeads() ? guardTimes() : times());
+            return node.guard().writeRight(times());
         }
         return new WriteRight(
                 WriteRight.Source.ADOPTED,

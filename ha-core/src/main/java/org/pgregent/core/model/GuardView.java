@@ -9,18 +9,20 @@ import java.util.Optional;
  * The state of the guard, the separate process that kills PostgreSQL if the agent fails to stop it in time.
  *
  * @param deadlineNanos the last deadline that the guard acknowledged, on the monotonic clock; empty when disarmed
+ * @param killMargin how long before that deadline the guard kills PostgreSQL; zero if that is unknown
  * @param watchdogFailed whether the hardware watchdog is required but cannot be used
  */
-public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean watchdogFailed) {
+public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration killMargin, boolean watchdogFailed) {
 
     public static final GuardView ABSENT = new GuardView(false, Optional.empty());
 
     public GuardView {
         requireNonNull(deadlineNanos, "deadlineNanos");
+        requireNonNull(killMargin, "killMargin");
     }
 
     public GuardView(boolean alive, Optional<Long> deadlineNanos) {
-        this(alive, deadlineNanos, false);
+        this(alive, deadlineNanos, Duration.ZERO, false);
     }
 
     public boolean allowsLeading() {
@@ -53,11 +55,15 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, boolean wat
         return isArmed()
                 && right.exists()
                 && !outlives(right)
-                && !isNear(right.times().stopMargin(), monotonicNanos);
+                && !writeRight(right.times()).isOverAt(monotonicNanos);
     }
 
-    /** Returns a permission to write until the guard's deadline, which the previous agent set as leader. */
-    public WriteRight writeRight(SafeTimes times) {
+    /**
+     * Returns a permission to write until the guard's deadline. That deadline may belong to an earlier lease with another
+     * ttl, so the margins are those of the guard. The {@code assumed} margins apply only if it has not reported its own.
+     */
+    public WriteRight writeRight(SafeTimes assumed) {
+        SafeTimes times = killMargin.isZero() ? assumed : SafeTimes.withKillMargin(killMargin);
         return isArmed() ? new WriteRight(WriteRight.Source.ADOPTED, deadlineNanos.get(), times) : WriteRight.NONE;
     }
 }

@@ -35,6 +35,11 @@ public record SafeTimes(Duration safeTtl, Duration stopMargin, Duration killMarg
         return new SafeTimes(safeTtl, stop, stop.dividedBy(2));
     }
 
+    /** Returns the margins of the shortest ttl that has this kill margin. */
+    static SafeTimes withKillMargin(Duration killMargin) {
+        return of(killMargin.multipliedBy(8));
+    }
+
     public boolean allows(Duration loopWait, Duration retryTimeout) {
         return loopWait.plus(retryTimeout).plus(stopMargin).compareTo(safeTtl) <= 0;
     }

@@ -54,10 +54,7 @@ final class Fencing {
                 && s.cluster().hasNoKeysOfALeader()
                 && !s.systemIdMismatch()
                 && s.postgres().isPrimary()
-                && s.node().guard().isArmed()
-                && !s.now()
-                        .isAtOrAfter(s.node().guard().deadlineNanos().orElseThrow()
-                                - s.times().stopMargin().toNanos());
+                && !s.node().guard().writeRight(s.times()).isOverAt(s.now().monotonicNanos());
     }
 
     /** Returns whether time is left for a fast shutdown and its checkpoint before the guard kills PostgreSQL. */

@@ -581,7 +581,7 @@ final class Scenario {
     private GuardView guard() {
         return switch (node.get("guard").orElse("armed")) {
             case "absent" -> GuardView.ABSENT;
-            case "nowatchdog" -> new GuardView(true, Optional.empty(), true);
+            case "nowatchdog" -> new GuardView(true, Optional.empty(), Duration.ZERO, true);
             case "idle" -> new GuardView(true, Optional.empty());
             case "late" ->
                 new GuardView(true, Optional.of(NOW + Duration.ofSeconds(2).toNanos()));

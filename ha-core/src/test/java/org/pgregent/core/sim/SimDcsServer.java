@@ -65,7 +65,9 @@ final class SimDcsServer {
      */
     boolean resumesOnlyTheSameTtl;
 
-    private boolean leaderLeaseExpired;
+    /** Whether the last write of the leader key was not its deletion. Any read of the DCS can expire the key. */
+    private boolean leaderKeyUnreleased;
+
     private long expiryAt = Long.MAX_VALUE;
     /**
      * The node that holds the leader key, cached because the invariant checks read it after every event. Null means
@@ -166,7 +168,7 @@ final class SimDcsServer {
 
     /** Returns whether the last leader key disappeared because its lease expired, rather than being released. */
     boolean leaderLeaseExpired() {
-        return leaderLeaseExpired;
+        return leaderKeyUnreleased;
     }
 
     private void planExpiry() {
@@ -181,9 +183,7 @@ final class SimDcsServer {
 
     private void expire() {
         if (!isElecting()) {
-            boolean led = text(leaderKey()).isPresent();
             memory.expire();
-            leaderLeaseExpired |= led && text(leaderKey()).isEmpty();
             holder = null;
             expiryAt = Long.MAX_VALUE;
             planExpiry();
@@ -220,7 +220,9 @@ final class SimDcsServer {
                     writer.holderWhenSent(),
                     writer.sentAt(),
                     !(expect instanceof Expect.Anything)));
-            leaderLeaseExpired &= !key.equals(leaderKey());
+            if (key.equals(leaderKey())) {
+                leaderKeyUnreleased = value.isPresent();
+            }
         }
         return result;
     }

@@ -47,6 +47,10 @@ final class SimGuard {
         return alive ? deadline : Optional.empty();
     }
 
+    Duration margin() {
+        return Duration.ofNanos(marginNanos);
+    }
+
     /**
      * Returns the time at which the agent itself must stop PostgreSQL. It lies twice as far before the lease deadline
      * as the guard's SIGQUIT.

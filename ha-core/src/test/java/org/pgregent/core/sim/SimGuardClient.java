@@ -26,7 +26,7 @@ final class SimGuardClient extends SimPort implements Guard {
     @Override
     public GuardView observe() {
         requireAlive();
-        return isConnected() ? new GuardView(true, acknowledged) : GuardView.ABSENT;
+        return isConnected() ? new GuardView(true, acknowledged, margin, false) : GuardView.ABSENT;
     }
 
     @Override
@@ -40,6 +40,7 @@ final class SimGuardClient extends SimPort implements Guard {
             acknowledged.ifPresent(last -> guard.arm(last, margin));
         }
         connectedGuard = guard.number();
+        margin = guard.margin();
         acknowledged = guard.deadlineNanos();
         leave(thread, "guard: ensured");
         return true;
@@ -48,10 +49,10 @@ final class SimGuardClient extends SimPort implements Guard {
     @Override
     public boolean arm(long deadlineNanos, Duration killMargin, Duration timeout) {
         SimThread thread = enter("guard: arm", 3 * MILLI);
-        margin = killMargin;
         boolean armed = isConnected() && guard.arm(deadlineNanos, killMargin);
         if (armed) {
             acknowledged = Optional.of(deadlineNanos);
+            margin = killMargin;
         } else {
             acknowledged = guard.deadlineNanos();
         }

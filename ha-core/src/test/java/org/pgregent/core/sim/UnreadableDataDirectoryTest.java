@@ -4,10 +4,32 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
 
-/** The primary is lost while the data directories of all standbys are unreadable. */
+/** Tests nodes whose agent cannot read the data directory for a while. */
 class UnreadableDataDirectoryTest {
 
     private static final long SECOND = 1_000_000_000L;
+
+    /** The restarted agent cannot move the leader key to its new lease. Regression test for seed 1246004613. */
+    @Test
+    void aRestartedAgentStopsThePrimaryBeforeTheGuardOfALongerLeaseDoes() {
+        SimCluster cluster = new SimCluster(Setup.quiet(7, 5, 1, 1, 0), RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(40 * SECOND);
+            assertThat(cluster.operator().changeTtl(30)).isTrue();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode primary = cluster.primary().orElseThrow();
+
+            primary.crashAgent();
+            primary.postgres().unreadableUntil = 100 * SECOND;
+            primary.restartLater(Duration.ofSeconds(1));
+            cluster.scheduler().runUntil(110 * SECOND);
+
+            assertThat(cluster.primary().orElseThrow()).isNotSameAs(primary);
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
 
     @Test
     void aStandbyIsElectedOnceItsDataDirectoryIsReadable() {
