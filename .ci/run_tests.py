@@ -9,8 +9,10 @@ failed only by a timeout (WaitTimedOut, or JUnit's own time limit) and the machi
 twice, and listed at the end. Every other failure counts at once, such as two primaries or a lost row.
 """
 import argparse
+import collections
 import concurrent.futures
 import copy
+import functools
 import glob
 import os
 import re
@@ -33,7 +35,8 @@ SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
 # These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
 
-# These classes build the whole project from scratch.
+# These classes build the whole project from scratch. The kernel gives each agent as much CPU time as a whole build, so next to the
+# cluster tests they would exceed CLASS_MINUTES_MAX. They run after those, concurrently with each other.
 BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "ReleaseInContainersIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
@@ -72,6 +75,29 @@ class StallWatch(threading.Thread):
         return max((gap for end, gap in self.gaps if end >= since), default=0.0)
 
 
+class IdleCpu:
+    """Tells whether the processors have had time to spare. Processes with a low priority do not count as work."""
+
+    SECONDS = 6
+    SHARE = 0.2
+
+    def __init__(self):
+        self.samples = collections.deque()
+
+    def forget(self):
+        self.samples.clear()
+
+    def is_available(self):
+        with open("/proc/stat", encoding="ascii") as stat:
+            user, nice, system, idle, *others = map(int, stat.readline().split()[1:9])
+        now, spare, total = time.monotonic(), nice + idle, user + nice + system + idle + sum(others)
+        self.samples.append((now, spare, total))
+        if now - self.samples[0][0] < self.SECONDS:
+            return False
+        _, spare_before, total_before = self.samples.popleft()
+        return spare - spare_before > self.SHARE * (total - total_before)
+
+
 class TestClass:
     version = postgres = None  # PostgreSQL major version and bin directory; None for the installed version
 
@@ -83,12 +109,11 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
-        # With a Kubernetes node or a build from scratch, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
+        # With a Kubernetes node, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
         # The kernel schedules all containers as one group, but each other agent as its own. Next to other classes,
         # SetupInContainersIT would get too little CPU time for the timers of regent init.
-        self.runs_alone = ("KubernetesNode.start()" in source or "UnderLoad" in self.simple
-                           or self.simple in (*BUILDS, "SetupInContainersIT"))
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple == "SetupInContainersIT"
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -298,6 +323,21 @@ def run_patiently(test, place, ttl, stalls, repeated):
     return outcome
 
 
+def run_concurrently(tests, least, most, run):
+    """Runs at least `least` classes at a time, and up to `most` while they leave the processors idle.
+
+    Some classes mostly wait for leases to expire, and others start a dozen JVMs. No fixed number suits both.
+    """
+    cpu, futures = IdleCpu(), []
+    pool = concurrent.futures.ThreadPoolExecutor(most)
+    for test in tests:
+        while (running := sum(not future.done() for future in futures)) >= least and not (cpu.is_available() and running < most):
+            time.sleep(0.2)
+        futures.append(pool.submit(run, test))
+        cpu.forget()
+    return [future.result() for future in futures]
+
+
 def surefire(since):
     """Yields the duration, name and counts (tests, failures, errors, skipped) of each test class that Maven ran."""
     for report in glob.glob("**/target/surefire-reports/TEST-*.xml", root_dir=ROOT, recursive=True):
@@ -322,9 +362,10 @@ def main():
     stalls = StallWatch()
     suites = SUITES if wanted.all else wanted.suite or ([] if wanted.names else ["gate"])
     tests = named(wanted.names)
-    # The long tests run more agents. With two of them per core, regentctl times out before it has connected.
+    # The long tests run more agents. With two of them per core, regentctl can time out before it has connected.
     cores = os.cpu_count() or 2
-    wanted.jobs = wanted.jobs or (2 * cores if suites == ["gate"] else cores * 3 // 2)
+    least = wanted.jobs or (2 * cores if suites == ["gate"] else cores)
+    most = wanted.jobs or 3 * cores
     if not wanted.no_build:
         code = build("gate" not in suites)
         if code and "gate" not in suites:
@@ -348,16 +389,17 @@ def main():
         os.makedirs(os.path.join(ROOT, "target", "it"))
         # The test clusters use a ttl of six times the longest freeze of the machine so far, between 8 and 30 s.
         ttl = min(30, max(8, int(6 * stalls.worst(began)) + 1))
-        print(f"\n{len(tests)} integration tests, {wanted.jobs} at a time; ttl {ttl} s", flush=True)
+        print(f"\n{len(tests)} integration tests, {least} to {most} at a time; ttl {ttl} s", flush=True)
         place = Workplace()
-        pool = concurrent.futures.ThreadPoolExecutor(wanted.jobs)
+        run = functools.partial(run_patiently, place=place, ttl=ttl, stalls=stalls, repeated=repeated)
         try:
             place.install_program(wanted.release)
-            together = [test for test in tests if not test.runs_alone]
-            outcomes = list(pool.map(lambda test: run_patiently(test, place, ttl, stalls, repeated), together))
-            outcomes += [run_patiently(test, place, ttl, stalls, repeated) for test in tests if test.runs_alone]
+            builds = [test for test in tests if test.simple in BUILDS]
+            alone = [test for test in tests if test.runs_alone]
+            outcomes = run_concurrently([test for test in tests if test not in builds + alone], least, most, run)
+            outcomes += run_concurrently(builds, least, most, run)
+            outcomes += map(run, alone)
         except KeyboardInterrupt:
-            pool.shutdown(wait=False, cancel_futures=True)
             place.remove()
             os._exit(130)  # sys.exit would wait for the running test classes.
         finally:

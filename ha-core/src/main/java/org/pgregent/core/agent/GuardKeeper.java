@@ -41,7 +41,7 @@ final class GuardKeeper {
     }
 
     boolean isDeadlineNear(long nanos, SafeTimes times) {
-        return acknowledged.isArmed() && acknowledged.writeRight(times).isOverAt(nanos) && !acknowledged.isNear(Duration.ZERO, nanos);
+        return acknowledged.isNear(times, nanos) && !acknowledged.isNear(Duration.ZERO, nanos);
     }
 
     /** Whether the guard's deadline lets PostgreSQL run until that time without an extension. */

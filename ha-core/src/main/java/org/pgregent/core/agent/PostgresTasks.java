@@ -286,7 +286,7 @@ final class PostgresTasks {
         return () -> lease.isExpired()
                 || lease.view()
                         .times()
-                        .map(times -> guard.get().isNear(times.stopMargin(), clock.monotonicNanos()))
+                        .map(times -> guard.get().isNear(times, clock.monotonicNanos()))
                         .orElse(false);
     }
 

@@ -37,6 +37,11 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration ki
         return isArmed() && deadlineNanos.get() - margin.toNanos() - monotonicNanos <= 0;
     }
 
+    /** Whether the agent must stop PostgreSQL now, so that it does so before the guard. */
+    public boolean isNear(SafeTimes assumed, long monotonicNanos) {
+        return isArmed() && writeRight(assumed).isOverAt(monotonicNanos);
+    }
+
     public boolean outlives(WriteRight right) {
         return isArmed() && right.exists() && deadlineNanos.get() - right.untilNanos() > 0;
     }
@@ -55,7 +60,7 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration ki
         return isArmed()
                 && right.exists()
                 && !outlives(right)
-                && !writeRight(right.times()).isOverAt(monotonicNanos);
+                && !isNear(right.times(), monotonicNanos);
     }
 
     /**
