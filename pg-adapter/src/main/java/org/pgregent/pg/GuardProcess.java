@@ -83,7 +83,10 @@ public final class GuardProcess implements Guard, AutoCloseable {
     /** Returns the guard's state. A guard that is suspended (SIGSTOP) cannot act, so it is reported as absent. */
     @Override
     public synchronized GuardView observe() {
-        return isOperational() ? new GuardView(true, deadlineNanos, deadlineNanos.isPresent() ? margin : Duration.ZERO, watchdog.hasFailed()) : GuardView.ABSENT;
+        return isOperational()
+                ? new GuardView(
+                        true, deadlineNanos, deadlineNanos.isPresent() ? margin : Duration.ZERO, watchdog.hasFailed())
+                : GuardView.ABSENT;
     }
 
     private boolean isOperational() {

@@ -14,7 +14,8 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Versioned;
 
 /**
- * The leader's state for managing synchronous replication. It is discarded when the node loses the leader key.
+ * The leader's state for managing synchronous replication. It is discarded when the node loses the leader key. A standby
+ * in strict mode keeps only {@code names}, to remember for its promotion that the checkpointer has loaded them.
  *
  * @param openVersion the version of the /sync key that a delayed write, even by a former leader, could still replace
  * @param names the synchronous_standby_names that this agent set on the running PostgreSQL
@@ -84,16 +85,20 @@ public record SyncMemory(
     }
 
     SyncMemory updated(Situation s) {
+        Optional<Names> ofStandby = leadsSince.isEmpty()
+                        && s.settings().sync().strict()
+                        && !s.postgres().isPrimary()
+                ? names.flatMap(known -> known.updated(s))
+                : Optional.empty();
         if (!s.settings().sync().isOn() || !(s.iLead() || s.iLedBeforeTheOutage())) {
-            return NONE;
+            return NONE.with(ofStandby, 0);
         }
         long now = s.now().monotonicNanos();
         boolean first = leadsSince.isEmpty()
                 || !s.memory().leader().lease().equals(s.lease().id());
         if (first) {
             Optional<Long> primary = Optional.of(now).filter(at -> s.postgres().isPrimary());
-            return new SyncMemory(
-                    Optional.of(now), version(s), Optional.empty(), primary, now, misused, SilentStandbys.NONE);
+            return new SyncMemory(Optional.of(now), version(s), ofStandby, primary, now, misused, SilentStandbys.NONE);
         }
         Optional<Long> primary = s.postgres().isPrimary() ? primarySince.or(() -> Optional.of(now)) : Optional.empty();
         Map<String, Long> recentlyMisused = new TreeMap<>(misused);
@@ -152,14 +157,17 @@ public record SyncMemory(
     public SyncMemory setting(Situation s, StandbyNames value) {
         Names requested =
                 new Names(value, s.postgres().postmasterId(), Phase.ASKED, commitsWait() && !value.isEmpty(), Map.of());
-        return new SyncMemory(
-                leadsSince,
-                openVersion,
-                Optional.of(requested),
-                primarySince,
-                s.now().monotonicNanos(),
-                misused,
-                silent);
+        return with(Optional.of(requested), s.now().monotonicNanos());
+    }
+
+    /** Records the value that PostgreSQL shows, before a check that all its processes use that value. */
+    public SyncMemory checking(Situation s) {
+        Names shown = new Names(s.postgres().sync().names(), s.postgres().postmasterId(), Phase.SET, false, Map.of());
+        return with(Optional.of(shown), changedNanos);
+    }
+
+    private SyncMemory with(Optional<Names> next, long changed) {
+        return new SyncMemory(leadsSince, openVersion, next, primarySince, changed, misused, silent);
     }
 
     public SyncMemory misusing(Situation s, NodeName member) {

@@ -57,10 +57,7 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration ki
      * than the stop margin away, so that the agent can still stop PostgreSQL itself.
      */
     public boolean covers(WriteRight right, long monotonicNanos) {
-        return isArmed()
-                && right.exists()
-                && !outlives(right)
-                && !isNear(right.times(), monotonicNanos);
+        return isArmed() && right.exists() && !outlives(right) && !isNear(right.times(), monotonicNanos);
     }
 
     /**

@@ -41,7 +41,7 @@ public record PostgresSettings(
     /**
      * How the agent writes synchronous_standby_names to the configuration file.
      *
-     * @param names the value for a primary whose configuration file has none; a standby gets an empty value
+     * @param names the value for a primary whose configuration file has none
      * @param replace whether to overwrite the value in the file, even on a standby (which is about to be promoted)
      * @param strict whether a server that becomes primary refuses new sessions until the agent admits them
      */
@@ -51,12 +51,18 @@ public record PostgresSettings(
             this(names, replace, strict, Optional.empty());
         }
 
-        /** Returns the synchronous_standby_names to write, given the current value in the configuration file. */
+        /**
+         * Returns the synchronous_standby_names to write, given the current value in the configuration file. In strict
+         * mode a standby gets the placeholder, because its checkpointer may be too busy to load a value at the promotion.
+         */
         public StandbyNames after(StandbyNames inFile, boolean standby) {
             if (replace) {
                 return names;
             }
-            return standby ? StandbyNames.NONE : inFile.isEmpty() ? names : inFile;
+            if (standby) {
+                return strict ? StandbyNames.parse(StandbyNames.PLACEHOLDER) : StandbyNames.NONE;
+            }
+            return inFile.isEmpty() ? names : inFile;
         }
     }
 

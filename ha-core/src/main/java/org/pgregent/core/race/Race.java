@@ -96,9 +96,7 @@ public final class Race {
     /** Returns {@link Verdict.Lost} if another member would win the election after this leader stepped down. */
     public static Verdict checkForSuccessor(Situation s) {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
-        // A hanging primary is killed when it steps down, so it cannot vote in the quorum election that follows.
-        // Without enough other votes, no standby could win, and this node would only be restarted.
-        // A node without a usable data directory cannot start again to vote either.
+        // This node's vote counts if it can start again as a standby, as a hanging primary does after it is killed.
         boolean mayVote =
                 s.hasData() && (s.postgres().standbySignal() || s.postgres().runsAsPrimary());
         return firstVerdict(

@@ -223,11 +223,14 @@ public final class RuleBook {
             ruleGroup(
                     "Housekeeping",
                     always -> true,
-                    // These four rules precede syncSlots, which on a busy standby would win every HA cycle.
+                    // These five rules precede syncSlots, which on a busy standby would win every HA cycle.
                     rule("a scheduled restart is due", Restarts::planned),
                     rule("ttl was changed: the leader gets a new lease", LeaderKey::ttlChanged)
                             .notInPause(),
                     rule("a changed configuration is applied", Housekeeping::applyConfiguration),
+                    rule(
+                            "strict mode: a standby checks that its checkpointer has loaded synchronous_standby_names",
+                            SyncStandby::checkCheckpointer),
                     rule(
                                     "a standby copies missing logical slots from the primary, and restarts to load them",
                                     Housekeeping::copySlots)

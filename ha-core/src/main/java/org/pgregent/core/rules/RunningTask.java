@@ -31,6 +31,13 @@ final class RunningTask {
         if (task.kind() == TaskKind.PRE_PROMOTE && s.cluster().reachable() && !s.iLead()) {
             return s.then(new Action.CancelTask(), "lost leader before promote");
         }
+        // A restored backup has the cluster's system identifier, so it could be elected in place of the newer data.
+        if (task.kind() == TaskKind.INITDB && s.cluster().systemId().isPresent()) {
+            return s.thenSleep(
+                    new Action.CancelTask(),
+                    "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead",
+                    s.memory());
+        }
         if (task.kind() == TaskKind.CRASH_RECOVERY && s.anotherLeads()) {
             return s.then(
                     new Action.CancelTask(),

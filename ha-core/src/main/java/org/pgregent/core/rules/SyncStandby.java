@@ -10,6 +10,7 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.decide.StandbyMemory;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PeerAnswers;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 
 final class SyncStandby {
@@ -46,6 +47,34 @@ final class SyncStandby {
                 s.walEnd().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
         return reached && !s.backingOff(TaskKind.RECORD_CAUGHT_UP)
                 ? s.start(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
+                : Optional.empty();
+    }
+
+    /**
+     * In strict mode, a promotion must wait until the checkpointer has loaded a non-empty synchronous_standby_names. It
+     * loads nothing while it syncs files or runs archive_cleanup_command, so the standby checks this in advance.
+     */
+    static Optional<Decision> checkCheckpointer(Situation s) {
+        StandbyNames names = s.postgres().sync().names();
+        // A running task delays an election, so a failed check is repeated only after one ttl.
+        boolean failedRecently = s.memory()
+                .failure(TaskKind.AWAIT_STANDBY_NAMES)
+                .filter(failure -> s.now()
+                                .since(failure.notBeforeNanos())
+                                .compareTo(s.settings().ttl())
+                        < 0)
+                .isPresent();
+        return s.settings().sync().strict()
+                        && s.anotherLeads()
+                        && s.postgres().isReplica()
+                        && !s.postgres().rejectsAgent()
+                        && !names.isEmpty()
+                        && !s.memory().sync().commitsWait()
+                        && !failedRecently
+                ? s.start(
+                        new Action.AwaitStandbyNames(names, true),
+                        "strict mode: checking that commits would wait for a standby after a promotion",
+                        s.memory().with(s.memory().sync().checking(s)))
                 : Optional.empty();
     }
 

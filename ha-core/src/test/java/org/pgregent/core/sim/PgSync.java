@@ -63,6 +63,9 @@ final class PgSync {
 
     long replaysUntil;
 
+    /** The time until which the checkpointer loads no configuration, as during a slow archive_cleanup_command. */
+    long checkpointerBusyUntil;
+
     /**
      * Whether restore_command takes seconds to fail. The agent then learns that this standby has replayed all local WAL
      * only when the standby tries to stream.
@@ -118,7 +121,8 @@ final class PgSync {
 
     void reload() {
         if (!shown.equals(inFile)) {
-            former.add(new Former(shown, now() + random.nextLong((random.nextInt(6) == 0 ? 4000 : 200) * MILLI)));
+            long until = now() + random.nextLong((random.nextInt(6) == 0 ? 4000 : 200) * MILLI);
+            former.add(new Former(shown, shown.isEmpty() ? Math.max(until, checkpointerBusyUntil) : until));
             shown = inFile;
         }
     }

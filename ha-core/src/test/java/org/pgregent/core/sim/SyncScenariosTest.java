@@ -47,6 +47,24 @@ class SyncScenariosTest {
                 }));
     }
 
+    @Test
+    void aBusyCheckpointerDelaysNoFailoverInStrictMode() {
+        Setup strict = Setup.quiet(1, "on,strict,no-failsafe", 30, 10, 10, 0);
+        SimCluster cluster = new SimCluster(strict, RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            runFor(cluster, 60);
+            cluster.nodes().forEach(node -> node.postgres().sync.checkpointerBusyUntil = 3600 * SECOND);
+            cluster.primary().orElseThrow().crashMachine();
+            runFor(cluster, 45);
+
+            assertThat(cluster.primary().orElseThrow().postgres().sync.clientsHeld)
+                    .isFalse();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
     /** Only one voter is left after the demotion has begun, and the other one has confirmed the last commits. */
     @Test
     void aStandbyLeaderThatMayLackCommitsKeepsTheSyncKey() {

@@ -2,6 +2,7 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 /** Tests nodes whose agent cannot read the data directory for a while. */

@@ -15,6 +15,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
@@ -125,6 +126,42 @@ class LostKeysIT {
             harness.awaitWritesOn(next, frozen);
             harness.await("the guard to kill the former primary", () -> !harness.isPostgresAlive(old));
             harness.assertNoSplitBrain(old, next, frozen);
+        }
+    }
+
+    /** The backup has the cluster's system identifier, but lacks the last commits. */
+    @Test
+    void aBootstrapFromABackupIsCanceledWhenTheFormerPrimaryReturns() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("restored", 2, new LocalCluster.Timers(TTL, 1, 3))
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            DemoNode empty = harness.nodesExcept(primary).get(0);
+            harness.terminate(empty);
+            Path backup = Files.move(empty.dataDir(), empty.directory().resolve("backup"));
+            Path restored = empty.directory().resolve("restored");
+            String restore = "sh -c 'until test -e %s; do sleep 0.1; done; cp -a %s/. %s'"
+                    .formatted(restored, backup, empty.dataDir());
+            harness.edit(empty, config -> {
+                ClusterHarness.section(config, "bootstrap")
+                        .putAll(Map.of("method", "restore", "restore", Map.of("command", restore, "no_params", true)));
+                return config;
+            });
+            harness.execute(primary, "CREATE TABLE after_backup AS SELECT 1");
+            harness.terminate(primary);
+            wipe(etcd);
+
+            harness.start(empty);
+            harness.awaitInLog(empty, "Running custom bootstrap script");
+            harness.start(primary);
+            harness.awaitInLog(primary, "registering its system ID");
+            TimeUnit.SECONDS.sleep(5);
+            Files.createFile(restored);
+
+            assertThat(harness.leader()).isEqualTo(primary);
+            harness.awaitAllStreaming();
+            harness.awaitValue(empty, "TABLE after_backup");
         }
     }
 

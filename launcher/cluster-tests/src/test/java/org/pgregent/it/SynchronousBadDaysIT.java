@@ -107,6 +107,44 @@ class SynchronousBadDaysIT {
         }
     }
 
+    /** The checkpointer, which decides whether commits wait for a standby, loads no configuration during that command. */
+    @Test
+    void theArchiveCleanupCommandHangsOnTheCandidateInStrictMode() throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = create("strict-cleanup", 3, "strict", dcs)) {
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "postgresql")
+                            .put(
+                                    "recovery_conf",
+                                    Map.of("archive_cleanup_command", "test -e hang && touch hangs && sleep 600"));
+                    return config;
+                });
+            }
+            harness.started().startWriters();
+            DemoNode primary = awaitWrites(harness);
+            DemoNode candidate = awaitVoters(harness, "/sync", 1).get(0);
+            Files.createFile(candidate.dataDir().resolve("hang"));
+            harness.await("archive_cleanup_command to hang", () -> {
+                harness.query(primary, "CHECKPOINT");
+                harness.query(candidate, "CHECKPOINT");
+                return Files.exists(candidate.dataDir().resolve("hangs"));
+            });
+
+            assertThat(SwitchoverIT.requestHandover(
+                            harness, primary, "/switchover", SwitchoverIT.switchoverBody(primary, candidate)))
+                    .startsWith("200 ");
+
+            assertThat(assertNoRowIsLost(harness)).isEqualTo(candidate);
+            harness.assertNoSplitBrain(primary, candidate);
+            for (DemoNode standby : harness.nodesExcept(candidate)) {
+                harness.killAgentAndPostgres(standby);
+            }
+            harness.awaitValue(candidate, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+            harness.killAgentAndPostgres(candidate);
+        }
+    }
+
     /** The candidate cannot get two votes. The former leader must not wait for it until the request expires. */
     @Test
     void twoOfThreeVotersAreLostDuringASwitchover() throws Exception {
