@@ -68,8 +68,12 @@ class GuardBadDaysIT {
             DemoNode node = harness.leader();
             long guard = guardOf(node);
             loseAgentAndDcs(harness, node);
+            // The first agent may have logged the same line. The second one handles SIGTERM only once it has started.
+            int known = harness.logOf(node).length();
             harness.start(node);
-            harness.awaitInLog(node, "waiting on etcd");
+            harness.await(
+                    "the restarted agent to wait for etcd",
+                    () -> harness.logOf(node).substring(known).contains("waiting on etcd"));
 
             assertThat(harness.terminate(node)).isZero();
 
