@@ -133,6 +133,6 @@ public record PostgresSettings(
     public String fingerprint() {
         return Integer.toHexString(
                         (parameters + "|" + new TreeMap<>(dynamic) + "|" + hba + "|" + replication).hashCode())
-                + (synchronous.isPresent() ? "s" : "");
+                + synchronous.map(managed -> managed.strict() ? "S" : "s").orElse("");
     }
 }

@@ -54,7 +54,8 @@ final class SyncLeader {
     /** Updates the /sync key, then synchronous_standby_names, for a promotion. Returns empty once both are set. */
     static Optional<Decision> beforePromotion(Situation s) {
         if (!s.settings().sync().isOn()) {
-            return Optional.empty();
+            // A value that is left over from strict mode would block all commits until the first checkpoint has ended.
+            return s.postgres().sync().names().isEmpty() ? Optional.empty() : Housekeeping.applyConfiguration(s);
         }
         if (s.sync().isEmpty()) {
             return enable(s);
@@ -136,12 +137,18 @@ final class SyncLeader {
 
     private static Optional<Decision> giveUp(Situation s, TaskKind failed) {
         String why = failed.description() + s.lastFailure(failed);
-        return s.memory().failure(failed).orElseThrow().times() < 3
-                ? s.waitBecause("not promoting until this step succeeds: " + why, RunningTask.SOON)
-                : s.then(
-                        new Action.ReleaseLeadership(Optional.empty()),
-                        "released the leader key: " + why,
-                        s.lettingOthersRace().withoutFailure(failed));
+        Optional<Decision> release = s.then(
+                new Action.ReleaseLeadership(Optional.empty()),
+                "released the leader key: " + why,
+                s.lettingOthersRace().withoutFailure(failed));
+        if (s.memory().failure(failed).orElseThrow().times() >= 3) {
+            return release;
+        }
+        // While PostgreSQL rejects the agent, further attempts would only delay a member that can take over.
+        return (s.postgres().rejectsAgent()
+                        ? Successor.ifSuccessorExists(s, () -> release)
+                        : Optional.<Decision>empty())
+                .or(() -> s.waitBecause("not promoting until this step succeeds: " + why, RunningTask.SOON));
     }
 
     /**

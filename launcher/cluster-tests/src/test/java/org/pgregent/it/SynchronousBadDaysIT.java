@@ -145,6 +145,40 @@ class SynchronousBadDaysIT {
         }
     }
 
+    /**
+     * The remaining standby must have the placeholder although strict mode was enabled after its start, and must get rid
+     * of it before its promotion. Otherwise commits would wait until its first checkpoint as the primary has ended.
+     */
+    @Test
+    void strictModeIsSwitchedOffAfterThePrimaryAndItsSynchronousStandbyHaveFailed() throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = inMode(ClusterHarness.create("strict-off", 3, ClusterHarness.SHORT_TTL), "on")
+                        .withDcs(dcs.section(), dcs.settings())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            DemoNode synchronous = awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode last = harness.nodesExcept(primary).stream()
+                    .filter(node -> !node.equals(synchronous))
+                    .findFirst()
+                    .orElseThrow();
+            SyncSteps.patch(harness, "{\"synchronous_mode_strict\": true}");
+            harness.awaitValue(last, "SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''");
+            harness.freezeAgent(primary);
+            harness.killAgentAndPostgres(synchronous);
+            harness.killAgentAndPostgres(primary);
+            harness.awaitInLog(last, "not the healthiest node");
+
+            assertThat(SwitchoverIT.request(last, "PATCH", "/config", "{\"synchronous_mode\": false}"))
+                    .startsWith("200");
+
+            harness.awaitLeaderOtherThan(primary);
+            harness.execute(last, "CREATE TABLE t ()");
+            harness.awaitInLog(last, "promoted self to leader");
+            assertThat(harness.logOf(last))
+                    .containsSubsequence("Disabled synchronous replication", "applying it", "promoted self to leader");
+        }
+    }
+
     /** The candidate cannot get two votes. The former leader must not wait for it until the request expires. */
     @Test
     void twoOfThreeVotersAreLostDuringASwitchover() throws Exception {
