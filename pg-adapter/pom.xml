@@ -24,6 +24,10 @@
       <artifactId>pgregent-ha-core</artifactId>
     </dependency>
     <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-dcs-spi</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
     </dependency>

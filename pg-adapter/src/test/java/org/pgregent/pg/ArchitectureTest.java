@@ -13,11 +13,14 @@ import org.junit.jupiter.api.Test;
 class ArchitectureTest {
 
     @Test
-    void theAdapterDependsOnlyOnPortsAndModel() {
+    void theAdapterDependsOnlyOnPortsModelAndThePemReader() {
         classes()
                 .should(onlyDependOnClassesThat(resideOutsideOfPackage("org.pgregent..")
                         .or(resideInAnyPackage(
-                                "org.pgregent.pg..", "org.pgregent.core.port..", "org.pgregent.core.model.."))))
+                                "org.pgregent.pg..",
+                                "org.pgregent.core.port..",
+                                "org.pgregent.core.model..",
+                                "org.pgregent.dcs.spi.tls"))))
                 .check(new ClassFileImporter().importPath("target/classes"));
     }
 

@@ -130,7 +130,12 @@ final class Recovery {
      * needs a running standby, but one that failed to start or is known to have diverged is compared while stopped.
      */
     private static boolean mayHaveDiverged(Situation s, Control control) {
-        if (s.memory().failure(TaskKind.CHECK_DIVERGENCE).isPresent() && !s.inStandbyCluster()) {
+        // After a failed comparison, try a start. The two alternate, because either may be the one that succeeds later.
+        boolean justFailed = s.node()
+                .task()
+                .filter(last -> last.kind() == TaskKind.CHECK_DIVERGENCE && last.phase() == TaskView.Phase.FAILED)
+                .isPresent();
+        if ((justFailed || s.backingOff(TaskKind.CHECK_DIVERGENCE)) && !s.inStandbyCluster()) {
             return false;
         }
         if (control.state().equals("shut down") && s.postgres().standbySignal()) {

@@ -3,11 +3,18 @@ package org.pgregent.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.pgregent.it.ClusterHarness.run;
 
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Statement;
+import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.pgregent.dcs.testkit.TestCertificates;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests nodes that cannot simply start streaming from the leader. */
@@ -72,6 +79,136 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
                 harness.terminate(old);
             }
         }
+    }
+
+    /** The WAL writer flushes only full pages, so the standbys get the beginning of the open transaction's record. */
+    @Test
+    void thePrimaryFailsInTheMiddleOfAWalRecord() throws Exception {
+        Map<String, Object> parameters = Map.of("max_standby_streaming_delay", -1);
+        try (ClusterHarness harness = cluster("half-a-record", 3, Map.of("parameters", parameters))) {
+            DemoNode late = harness.nodes().get(2);
+            harness.edit(late, config -> {
+                config.put("tags", Map.of("nofailover", true));
+                return config;
+            });
+            DemoNode old = harness.started().leader();
+            harness.execute(old, "CREATE TABLE t AS SELECT 42 AS x");
+            harness.awaitValue(late, "TABLE t");
+            long postmaster = harness.postmasterPid(late).orElseThrow();
+            try (Connection report = harness.login(late);
+                    Statement reading = report.createStatement();
+                    Connection batch = harness.login(old);
+                    Statement writing = batch.createStatement()) {
+                // The lock delays replay, and so keeps this standby on the old timeline until its agent has compared
+                // it.
+                reading.execute("BEGIN; LOCK t IN ACCESS SHARE MODE");
+                harness.execute(old, "TRUNCATE t");
+                // Only the WAL writer may flush, and the background writer's next record would complete this one.
+                ClusterHarness.signal(
+                        "STOP",
+                        Long.parseLong(harness.awaitValue(
+                                old, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'")));
+                writing.execute("BEGIN; SELECT pg_logical_emit_message(true, 'x', repeat('x', 100000))");
+                String flushed = harness.awaitValue(
+                        old,
+                        "SELECT l FROM pg_current_wal_flush_lsn() l WHERE pg_current_wal_insert_lsn() - l BETWEEN 1 AND 8192");
+                for (DemoNode standby : harness.nodesExcept(old)) {
+                    harness.awaitValue(standby, "SELECT 1 WHERE pg_last_wal_receive_lsn() = '" + flushed + "'");
+                }
+                harness.killAgentAndPostgres(old);
+                DemoNode next = harness.awaitLeaderOtherThan(old);
+                harness.execute(next, "INSERT INTO t VALUES (43)");
+                harness.awaitInLog(late, "divergence: ");
+                assertThat(harness.logOf(late)).doesNotContain("DIVERGED");
+            }
+
+            harness.awaitValue(late, "SELECT 1 FROM t WHERE x = 43");
+            assertThat(harness.postmasterPid(late)).contains(postmaster);
+        }
+    }
+
+    @Test
+    void pgStatStatementsIsLoadedAndTheRewindUserIsNoSuperuser() throws Exception {
+        Map<String, Object> postgresql =
+                Map.of("use_pg_rewind", true, "parameters", Map.of("shared_preload_libraries", "pg_stat_statements"));
+        try (ClusterHarness harness = cluster("rewind-user", 2, postgresql)) {
+            editPostgresql(harness, section -> ClusterHarness.section(section, "authentication")
+                    .put("rewind", Map.of("username", "rewinder", "password", "secret")));
+
+            assertThatADivergedPrimaryRejoins(harness.started());
+        }
+    }
+
+    @Test
+    void pgWaldumpIsNotInstalled() throws Exception {
+        try (ClusterHarness harness = cluster("no-waldump", 2, Map.of("use_pg_rewind", true))) {
+            Path bin = Files.createDirectory(harness.cluster().directory().resolve("bin"));
+            run("sh", "-c", "ln -s %s/* %s && rm %2$s/pg_waldump".formatted(TestedPostgres.binDir(), bin));
+            DemoNode old = harness.withPostgres(bin).started().leader();
+
+            assertThat(SwitchoverIT.request(old, "POST", "/switchover", "{\"leader\": \"" + old.name() + "\"}"))
+                    .startsWith("200");
+
+            harness.awaitAllStreaming();
+            assertThat(harness.logOf(old)).doesNotContain("DIVERGED");
+            assertThatADivergedPrimaryRejoins(harness);
+        }
+    }
+
+    /** Vault, cfssl and OpenSSL 1.1 write keys in this format, which libpq reads and pgjdbc does not. */
+    @Test
+    void theReplicationUserHasACertificateWithATraditionalKey() throws Exception {
+        List<String> hba = List.of("host all all all scram-sha-256", "hostssl replication replicator all cert");
+        try (ClusterHarness harness = cluster("client-key", 2, Map.of("use_pg_rewind", true, "pg_hba", hba))) {
+            Path tls = harness.cluster().directory().resolve("tls");
+            TestCertificates ca = TestCertificates.in(tls);
+            TestCertificates.Issued server = ca.issue("server", "IP:127.0.0.1");
+            TestCertificates.Issued client = ca.issue("replicator");
+            run("openssl", "rsa", "-traditional", "-in", client.key().toString(), "-out", tls + "/traditional.key");
+            run("chown", "-R", "--reference=" + harness.nodes().get(0).directory(), tls.toString());
+            editPostgresql(harness, section -> {
+                ClusterHarness.section(section, "parameters")
+                        .putAll(Map.of(
+                                "ssl", "on",
+                                "ssl_ca_file", ca.ca().toString(),
+                                "ssl_cert_file", server.certificate().toString(),
+                                "ssl_key_file", server.key().toString()));
+                ClusterHarness.section(ClusterHarness.section(section, "authentication"), "replication")
+                        .putAll(Map.of(
+                                "sslmode",
+                                "verify-full",
+                                "sslrootcert",
+                                ca.ca().toString(),
+                                "sslcert",
+                                client.certificate().toString(),
+                                "sslkey",
+                                tls + "/traditional.key"));
+            });
+
+            assertThatADivergedPrimaryRejoins(harness.started());
+        }
+    }
+
+    private static void editPostgresql(ClusterHarness harness, Consumer<Map<String, Object>> change)
+            throws IOException {
+        for (DemoNode node : harness.nodes()) {
+            harness.edit(node, config -> {
+                change.accept(ClusterHarness.section(config, "postgresql"));
+                return config;
+            });
+        }
+    }
+
+    private static void assertThatADivergedPrimaryRejoins(ClusterHarness harness) throws Exception {
+        DemoNode old = harness.leader();
+        RejoinIT.stopSendingWal(harness, old);
+        harness.execute(old, "CREATE TABLE lost ()");
+        harness.killAgentAndPostgres(old);
+        harness.execute(harness.awaitLeaderOtherThan(old), "CREATE TABLE t AS SELECT 42 AS x");
+
+        harness.start(old);
+
+        assertThat(harness.awaitValue(old, "TABLE t")).isEqualTo("42");
     }
 
     @Test

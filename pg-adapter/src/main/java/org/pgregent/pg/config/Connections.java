@@ -36,10 +36,9 @@ public final class Connections {
     /** The connect timeout. It is long because forking a backend can take seconds on a busy machine. */
     private static final int CONNECT_SECONDS = 10;
 
-    private static final String SESSION_OPTIONS =
-            "-c search_path=pg_catalog -c pg_stat_statements.track=none -c synchronous_commit=local"
-                    // A standby cannot run serializable transactions, and JIT only slows these queries.
-                    + " -c default_transaction_isolation=read\\ committed -c jit=off -c statement_timeout=";
+    private static final String SESSION_OPTIONS = "-c search_path=pg_catalog -c synchronous_commit=local"
+            // A standby cannot run serializable transactions, and JIT only slows these queries.
+            + " -c default_transaction_isolation=read\\ committed -c jit=off -c statement_timeout=";
 
     /** Maps libpq connection keywords to pgjdbc properties. Keywords that pgjdbc does not support are omitted. */
     private static final Map<String, String> KEYS = Map.of(
@@ -127,7 +126,9 @@ public final class Connections {
     Connection local(String applicationName, Optional<String> database, Deadline login, Deadline deadline)
             throws SQLException {
         Properties properties = properties(localCredentials(users().superuser()), applicationName, login);
-        properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
+        // Only a superuser may set pg_stat_statements.track, so the rewind user's login would fail with it.
+        properties.setProperty(
+                "options", SESSION_OPTIONS + deadline.leftMillis() + " -c pg_stat_statements.track=none");
         return openLocal(config.network().socket(), database.orElse(config.database()), properties);
     }
 
@@ -269,6 +270,7 @@ public final class Connections {
                 properties.setProperty(KEYS.get(key), value);
             }
         });
+        PemKeySocketFactory.useIfNeeded(properties);
         properties.setProperty("ApplicationName", applicationName);
         properties.setProperty("connectTimeout", Integer.toString(seconds));
         properties.setProperty("socketTimeout", Integer.toString(seconds));

@@ -62,7 +62,7 @@ public final class TimelineCheck {
         try (Connection connection = connections.replication(leader, deadline.atMost(QUERY_TIMEOUT));
                 Statement statement = connection.createStatement()) {
             Connections.limit(connection, deadline.atMost(QUERY_TIMEOUT));
-            return compare(mine, statement, leader, mayBeStandby, deadline);
+            return compare(mine, open, statement, leader, mayBeStandby, deadline);
         } catch (SQLException e) {
             throw Connections.failure("cannot compare timelines with " + leader.name(), e);
         }
@@ -123,7 +123,7 @@ public final class TimelineCheck {
     }
 
     private Divergence compare(
-            Position mine, Statement statement, Upstream leader, boolean mayBeStandby, Deadline deadline)
+            Position mine, boolean open, Statement statement, Upstream leader, boolean mayBeStandby, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
         Identity other = identify(statement);
         if (other.inRecovery() && !mayBeStandby) {
@@ -144,7 +144,7 @@ public final class TimelineCheck {
             return Divergence.NONE;
         }
         List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
-        Divergence found = divergence(mine, timeline, history);
+        Divergence found = divergence(open ? withoutPartialRecord(mine, history, deadline) : mine, timeline, history);
         if (found == Divergence.NONE
                 && mine.record().isPresent()
                 && hasOwnWal(mine, other.flushed(), history, statement, deadline)) {
@@ -158,6 +158,20 @@ public final class TimelineCheck {
                 timeline,
                 found);
         return found;
+    }
+
+    /**
+     * A running standby reports the WAL that it has received. If the primary failed under load, that often ends with a
+     * part of a record. The leader's timeline then begins at the start of that record, and the standby can follow it.
+     */
+    private Position withoutPartialRecord(Position mine, List<HistoryLine> history, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Optional<Lsn> passed = Timelines.switchPoint(history, mine.timeline()).filter(mine.lsn()::isAfter);
+        ControlData.Listing control = controlData.listing(deadline, Duration.ZERO);
+        boolean partial = passed.isPresent()
+                && records.hasSegment(mine.timeline(), passed.get(), control)
+                && !records.continuesAfter(mine.timeline(), passed.get(), control, deadline);
+        return partial ? new Position(mine.timeline(), passed.get(), Optional.empty()) : mine;
     }
 
     static Divergence divergence(Position mine, Timeline leader, List<HistoryLine> leaderHistory) {
@@ -182,17 +196,17 @@ public final class TimelineCheck {
     private boolean hasOwnWal(
             Position mine, Lsn flushed, List<HistoryLine> history, Statement leader, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {
-        Optional<Lsn> switchPoint = Timelines.switchPoint(history, mine.timeline());
+        ControlData.Listing control = controlData.listing(deadline, Duration.ZERO);
+        // After a clean shutdown, the checkpoint is the last record.
+        Optional<Lsn> switchPoint = control.control().state().equals("shut down")
+                ? Optional.empty()
+                : Timelines.switchPoint(history, mine.timeline());
         return mine.lsn().isAfter(flushed)
                 || records.history(mine.timeline()).stream()
                         .anyMatch(line -> !Timelines.switchPoint(history, line.timeline())
                                 .equals(Optional.of(line.switchPoint())))
                 || switchPoint.isPresent()
-                        && records.continuesAfter(
-                                mine.timeline(),
-                                switchPoint.get(),
-                                controlData.listing(deadline, Duration.ZERO),
-                                deadline)
+                        && records.continuesAfter(mine.timeline(), switchPoint.get(), control, deadline)
                 || hasAnotherRecord(mine, leader, deadline);
     }
 
@@ -269,7 +283,7 @@ public final class TimelineCheck {
             return control.minRecoveryEnd().map(end -> new Position(timeline, end, Optional.empty()));
         }
         if (timeline.equals(control.timeline())) {
-            Lsn end = records.endOf(timeline, control.checkpoint(), listing, deadline);
+            Lsn end = records.endOf(timeline, control.checkpoint(), listing);
             return Optional.of(new Position(timeline, end, Optional.of(control.checkpoint())));
         }
         // The server crashed before its first checkpoint after a promotion, so use the end-of-recovery record instead.

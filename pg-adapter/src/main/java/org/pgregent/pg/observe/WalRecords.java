@@ -2,15 +2,17 @@ package org.pgregent.pg.observe;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
@@ -42,8 +44,6 @@ public final class WalRecords {
     /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
-    private static final Pattern LENGTH = Pattern.compile("len \\(rec/tot\\):\\s*\\d+/\\s*(\\d+)");
-
     private final Programs programs;
     private final Path dataDir;
 
@@ -52,29 +52,37 @@ public final class WalRecords {
         this.dataDir = dataDir;
     }
 
-    Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control, Deadline deadline)
-            throws PostgresException, InterruptedException {
-        Commands.Result result = dump(timeline, start, control, List.of("-n", "1"), line -> {}, deadline)
-                .orThrow();
-        for (String line : result.lines()) {
-            Matcher m = LENGTH.matcher(line);
-            if (m.find()) {
-                return end(
-                        start,
-                        Long.parseLong(m.group(1)),
-                        control.number("WAL block size"),
-                        control.number("Bytes per WAL segment"));
-            }
+    /** Returns the end of the record that starts here. The first field of a record is its length. */
+    Lsn endOf(Timeline timeline, Lsn start, ControlData.Listing control) throws PostgresException {
+        byte[] field = read(timeline, start, new Lsn(start.bytes() + Integer.BYTES), control);
+        int length = ByteBuffer.wrap(Arrays.copyOf(field, Integer.BYTES))
+                .order(ByteOrder.nativeOrder())
+                .getInt();
+        if (length <= 0) {
+            throw new PostgresException("there is no WAL record at " + start + " on timeline " + timeline);
         }
-        throw new PostgresException(
-                "pg_waldump did not report the length of the record at " + start + ": " + result.outputTail());
+        return end(start, length, control.number("WAL block size"), control.number("Bytes per WAL segment"));
     }
 
-    /** Whether the timeline has more WAL after this position, which must be the end of a record. */
+    /**
+     * Whether the timeline has a complete record after this position, which must be the end of a record. That is assumed
+     * without pg_waldump, which some distributions package separately from the server.
+     */
     boolean continuesAfter(Timeline timeline, Lsn position, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
+        try {
+            programs.find("pg_waldump");
+        } catch (PostgresException e) {
+            LOG.warn("Assuming that this node has WAL after {}: {}", position, e.getMessage());
+            return true;
+        }
         return dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
                 .isSuccess();
+    }
+
+    boolean hasSegment(Timeline timeline, Lsn position, ControlData.Listing control) throws PostgresException {
+        String name = segmentName(timeline, position, control.number("Bytes per WAL segment"));
+        return Files.exists(dataDir.resolve("pg_wal").resolve(name));
     }
 
     /** Whether the last record of the WAL, which ends at this position, is a shutdown checkpoint. */

@@ -33,7 +33,7 @@ public final class HostCheck {
     private static final int CONNECT_TIMEOUT_MILLIS = 2000;
     private static final List<String> LOCAL_ONLY_HOSTS = List.of("127.0.0.1", "0.0.0.0", "*", "::1", "localhost");
     private static final List<String> PROGRAMS =
-            List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind");
+            List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind", "pg_waldump");
     private static final Pattern HOST_PORT =
             Pattern.compile("(?:[a-z]+://)?(?:[^@/]*@)?(\\[[^]]+]|[^:/]*)(?::(\\d+))?(?:/.*)?");
     private static final Map<String, Integer> DCS_PORTS =
@@ -195,8 +195,9 @@ public final class HostCheck {
             try {
                 programs.find(program);
             } catch (PostgresException missing) {
+                // Without pg_waldump, a crashed primary is rewound even if it has not diverged.
                 add(
-                        ERROR,
+                        program.equals("pg_waldump") ? Problem.Severity.HINT : ERROR,
                         "postgresql.bin_dir",
                         binDir,
                         "does not contain '" + names.get(program) + "' in '" + (binDir.isEmpty() ? "$PATH" : binDir)
