@@ -208,7 +208,7 @@ class ArchitectureTest {
     }
 
     private static DescribedPredicate<JavaAccess<?>> accessesTheDcs() {
-        Set<String> calls = Set.of("readAll", "put", "delete", "grant", "renew", "revoke");
+        Set<String> calls = Set.of("readAll", "put", "delete", "grant", "renew", "renewAndRead", "revoke");
         return describe(
                 "the DCS is read or written",
                 access -> access.getTargetOwner().getName().equals("org.pgregent.dcs.spi.Dcs")

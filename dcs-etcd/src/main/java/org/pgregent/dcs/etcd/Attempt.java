@@ -10,6 +10,7 @@ import io.grpc.ClientCall;
 import io.grpc.ClientInterceptor;
 import io.grpc.ClientStreamTracer;
 import io.grpc.Context;
+import io.grpc.ForwardingClientCall;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -17,6 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
@@ -36,9 +38,28 @@ final class Attempt {
         public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
             Attempt attempt = CURRENT.get();
             // Watches run outside of an attempt and get no deadline.
-            return next.newCall(method, attempt == null ? options : attempt.limit(method, options));
+            return attempt == null
+                    ? next.newCall(method, options)
+                    : new SingleMessage<>(next.newCall(method, attempt.limit(method, options)));
         }
     };
+
+    /** jetcd's keepAliveOnce sends its request a second time when it closes the stream, and ignores the response. */
+    private static final class SingleMessage<Q, A> extends ForwardingClientCall.SimpleForwardingClientCall<Q, A> {
+
+        private final AtomicBoolean first = new AtomicBoolean(true);
+
+        SingleMessage(ClientCall<Q, A> call) {
+            super(call);
+        }
+
+        @Override
+        public void sendMessage(Q message) {
+            if (first.getAndSet(false)) {
+                super.sendMessage(message);
+            }
+        }
+    }
 
     private final DcsDeadline deadline;
     private volatile boolean sent;

@@ -75,14 +75,10 @@ final class EtcdDcs implements Dcs {
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         String first = prefix + "/";
-        // '0' follows '/' in ASCII, so this is the exclusive upper bound of all keys under the prefix.
-        String end = prefix + "0";
         DcsDeadline deadline = DcsDeadline.in(timeout);
         try {
             GetResponse answer = calls.call(Calls.Kind.READ, "read " + prefix, deadline, client -> client.getKVClient()
-                    .get(
-                            KeyWriter.bytes(first),
-                            GetOption.builder().withRange(KeyWriter.bytes(end)).build()));
+                    .get(KeyWriter.bytes(first), allBelow(prefix)));
             if (v2.isPresent()) {
                 v2.get().requireNoV2Keys(prefix, !answer.getKvs().isEmpty(), deadline);
             }
@@ -92,6 +88,11 @@ final class EtcdDcs implements Dcs {
         } catch (Calls.LeaseGoneException gone) {
             throw new DcsUnavailableException("etcd unexpectedly answered a read with 'lease not found'", gone);
         }
+    }
+
+    private static GetOption allBelow(String prefix) {
+        // '0' follows '/' in ASCII, so this is the exclusive upper bound of all keys under the prefix.
+        return GetOption.builder().withRange(KeyWriter.bytes(prefix + "0")).build();
     }
 
     private static DcsSnapshot snapshot(GetResponse answer) {
@@ -127,6 +128,15 @@ final class EtcdDcs implements Dcs {
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
         return leases.renew(lease, DcsDeadline.in(timeout));
+    }
+
+    @Override
+    public Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
+        Optional<GetResponse> read = leases.renew(lease, prefix + "/", allBelow(prefix), DcsDeadline.in(timeout));
+        // The check for v2 keys may fail or take long, so it is left to readAll.
+        boolean checked = v2.map(check -> check.hasPassed(prefix)).orElse(true);
+        discovery.startOnce();
+        return new Renewal(read.isPresent(), read.filter(any -> checked).map(EtcdDcs::snapshot));
     }
 
     @Override

@@ -1,8 +1,10 @@
 package org.pgregent.dcs.etcd;
 
+import io.etcd.jetcd.kv.GetResponse;
 import io.etcd.jetcd.lease.LeaseGrantResponse;
 import io.etcd.jetcd.options.GetOption;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.OptionalLong;
 import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
@@ -56,15 +58,22 @@ final class Leases {
     }
 
     boolean renew(Lease lease, DcsDeadline deadline) throws DcsException {
+        return renew(lease, readableKey, GetOption.builder().withCountOnly(true).build(), deadline)
+                .isPresent();
+    }
+
+    /** Returns the response to the given read, which has confirmed the renewal, or empty if the lease is gone. */
+    Optional<GetResponse> renew(Lease lease, String key, GetOption option, DcsDeadline deadline) throws DcsException {
         OptionalLong previousTerm = OptionalLong.empty();
         while (true) {
             OptionalLong renewalTerm = keepAlive(lease, deadline);
-            long term = linearizableTerm(deadline);
+            GetResponse read = confirm(key, option, deadline);
+            long term = read.getHeader().getRaftTerm();
             if (renewalTerm.isPresent() && renewalTerm.getAsLong() == term) {
-                return true;
+                return Optional.of(read);
             }
             if (renewalTerm.isEmpty() && previousTerm.isPresent() && previousTerm.getAsLong() == term) {
-                return false;
+                return Optional.empty();
             }
             previousTerm = OptionalLong.of(term);
         }
@@ -83,24 +92,12 @@ final class Leases {
         }
     }
 
-    /**
-     * Returns the Raft term of a linearizable read. The call is classified as a write, because if it fails, the outcome
-     * of the preceding renewal is unknown.
-     */
-    private long linearizableTerm(DcsDeadline deadline) throws DcsException {
+    /** Makes a linearizable read. It counts as a write, because the outcome of the renewal is unknown if it fails. */
+    private GetResponse confirm(String key, GetOption option, DcsDeadline deadline) throws DcsException {
         try {
             return calls.call(
-                            Calls.Kind.WRITE,
-                            "confirm a renewal by reading " + readableKey,
-                            deadline,
-                            client -> client.getKVClient()
-                                    .get(
-                                            KeyWriter.bytes(readableKey),
-                                            GetOption.builder()
-                                                    .withCountOnly(true)
-                                                    .build()))
-                    .getHeader()
-                    .getRaftTerm();
+                    Calls.Kind.WRITE, "confirm a renewal by reading " + key, deadline, client -> client.getKVClient()
+                            .get(KeyWriter.bytes(key), option));
         } catch (Calls.LeaseGoneException gone) {
             throw new DcsUnavailableException("etcd unexpectedly answered a read with 'lease not found'", gone);
         }

@@ -34,9 +34,13 @@ final class V2KeysCheck {
         this.pages = pages;
     }
 
+    boolean hasPassed(String prefix) {
+        return checked.contains(prefix);
+    }
+
     /** Checks each prefix until it has passed once. */
     void requireNoV2Keys(String prefix, boolean hasV3Keys, DcsDeadline deadline) throws DcsException {
-        if (!checked.contains(prefix)) {
+        if (!hasPassed(prefix)) {
             check(prefix, hasV3Keys, deadline);
             checked.add(prefix);
         }

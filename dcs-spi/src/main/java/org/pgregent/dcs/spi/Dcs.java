@@ -71,6 +71,22 @@ public interface Dcs extends AutoCloseable {
      */
     boolean renew(Lease lease, Duration timeout) throws DcsException;
 
+    /**
+     * The result of {@link #renewAndRead}.
+     *
+     * @param renewed the result of {@link #renew}
+     * @param keys the result of a {@link #readAll} that began after the renewal, if the implementation made one
+     */
+    record Renewal(boolean renewed, Optional<DcsSnapshot> keys) {}
+
+    /**
+     * Renews the lease for a caller that is going to read the prefix next. Override this method only if a renewal has to
+     * be confirmed by a read anyway: that read can return the keys, which saves the caller a request.
+     */
+    default Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
+        return new Renewal(renew(lease, timeout), Optional.empty());
+    }
+
     /** Revokes the lease and deletes its keys before returning. Does nothing if the lease no longer exists. */
     void revoke(Lease lease, Duration timeout) throws DcsException;
 

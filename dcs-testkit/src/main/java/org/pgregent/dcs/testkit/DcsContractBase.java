@@ -185,7 +185,7 @@ abstract class DcsContractBase {
     }
 
     /** Retries an idempotent call, even if the outcome of the previous attempt is unknown. */
-    private static <T> T retryIdempotent(Call<T> call) throws DcsException {
+    static <T> T retryIdempotent(Call<T> call) throws DcsException {
         long start = System.nanoTime();
         while (true) {
             try {

@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Version;
@@ -153,6 +154,25 @@ abstract class DcsLeaseContract extends DcsContractBase {
         awaitGone(observer, "a");
         held.assertSafeTtlElapsed();
         awaitGone(observer, "b");
+    }
+
+    @Test
+    void keysThatARenewalReturnsAreCurrent() throws Exception {
+        Dcs holder = connect("n1");
+        Dcs other = connect("n2");
+        Lease lease = grant(holder);
+        for (String value : List.of("1", "2")) {
+            written(put(other, "a", value, Expect.anything()));
+            Dcs.Renewal renewal = retryIdempotent(() -> holder.renewAndRead(lease, base, CALL_TIMEOUT));
+            assertThat(renewal.renewed()).isTrue();
+            DcsSnapshot keys = renewal.keys().isPresent() ? renewal.keys().get() : read(holder, base);
+            assertThat(keys.entries()).containsOnlyKeys(key("a"));
+            assertThat(keys.get(key("a")).orElseThrow().text()).isEqualTo(value);
+        }
+        revoke(holder, lease);
+        assertThat(retryIdempotent(() -> holder.renewAndRead(lease, base, CALL_TIMEOUT))
+                        .renewed())
+                .isFalse();
     }
 
     @Test

@@ -59,6 +59,7 @@ public final class Agent implements AutoCloseable {
     private final TransitionLog transitions = new TransitionLog();
     private final ConfigWarnings warnings = new ConfigWarnings();
     private final StallWarnings stalls = new StallWarnings();
+    private final IdlePeriod idle = new IdlePeriod();
     private final PendingRequests requests;
     private final ClusterReader clusterReader;
     private final NodeReader nodeReader;
@@ -97,7 +98,7 @@ public final class Agent implements AutoCloseable {
         this.decider = new Decider(rules);
         ClusterLayout layout = new ClusterLayout(local.basePath());
         this.clusterReader = new ClusterReader(ports.dcs(), layout, ports.clock());
-        this.lease = new LeaseKeeper(ports.dcs(), ports.clock());
+        this.lease = new LeaseKeeper(ports.dcs(), layout.base(), ports.clock());
         this.budget = new CycleBudget(
                 ports.clock(), () -> holdsLeaderKey() ? lease.view().writeRight() : WriteRight.NONE);
         this.tasks = new TaskRunner(ports.tasks(), ports.clock(), ports.waker());
@@ -135,7 +136,10 @@ public final class Agent implements AutoCloseable {
                 .orElse(Map.of()));
         this.settings = settingsOf(config, local);
         this.memory = Memory.startingAt(ports.clock().monotonicNanos());
-        this.watch = ports.dcs().watch(layout.watchedKeys(), ports.waker());
+        this.watch = ports.dcs().watch(layout.watchedKeys(), () -> {
+            idle.interrupt();
+            ports.waker().run();
+        });
         ports.postgres().onExit(ports.waker());
         ports.postgres().onStall(ports.waker());
     }
@@ -162,18 +166,21 @@ public final class Agent implements AutoCloseable {
     public void reconfigure(Tags tags, Map<String, Object> postgresql) {
         local = local.with(tags, postgresql);
         localChanged = true;
+        idle.interrupt();
         ports.waker().run();
     }
 
     /** Changes the published REST API URL. Any thread may call this, but not concurrently with {@link #reconfigure}. */
     public void setApiUrl(String apiUrl) {
         local = local.withApiUrl(apiUrl);
+        idle.interrupt();
         ports.waker().run();
     }
 
     /** Changes the published PostgreSQL and proxy URLs. Must not run concurrently with {@link #reconfigure}. */
     public void setPostgresUrls(String connUrl, Optional<String> proxyUrl) {
         local = local.withPostgresUrls(connUrl, proxyUrl);
+        idle.interrupt();
         ports.waker().run();
     }
 
@@ -186,8 +193,12 @@ public final class Agent implements AutoCloseable {
         return executor.exitStatus().map(ActionExecutor.ExitStatus::message);
     }
 
-    /** Runs one HA cycle and returns the delay until the next. DCS and PostgreSQL failures are not thrown. */
+    /** Runs one HA cycle, if one is needed, and returns the delay until the next. DCS and PostgreSQL failures are not thrown. */
     public Duration step() {
+        return idle.sleep(ports.clock(), this::readNode).orElseGet(this::runCycle);
+    }
+
+    private Duration runCycle() {
         if (board.last().isEmpty()) {
             // Start the HA rules' timers now, so that the wait for the DCS at agent startup does not count.
             memory = Memory.startingAt(ports.clock().monotonicNanos());
@@ -216,7 +227,7 @@ public final class Agent implements AutoCloseable {
         guard.extend(node.guard());
         boolean changed = board.publish(cycle);
         log(decision, cluster, changed);
-        stalls.after(decision, now, settings.ttl()).ifPresent(LOG::warn);
+        stalls.after(decision, cluster.timeline(), now, settings.ttl()).ifPresent(LOG::warn);
         stalls.firstWarning(decision, now, settings.loopWait().plus(settings.retryTimeout()))
                 .ifPresent(LOG::warn);
         transitions.log(memory, cycle);
@@ -238,6 +249,7 @@ public final class Agent implements AutoCloseable {
             publish(cluster, node, decision, done);
         }
         membershipRecord.update(cluster, node);
+        idle.after(cycle, clusterReader.isUnchanged() && !budget.isSlow());
         if (executor.exitStatus().isPresent()) {
             prepareExit();
         }
@@ -280,11 +292,14 @@ public final class Agent implements AutoCloseable {
         // A lease outlives a leader key that an operator has deleted, so a renewal alone should not let PostgreSQL
         // write for longer. The guard gets the new deadline after the read, unless it cannot wait that long.
         boolean extend = renewed && leading && guard.isArmed();
-        if (extend && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
+        Optional<ClusterView> known = lease.keysOfRenewal()
+                .map(keys ->
+                        clusterReader.parse(keys, lease.view().renewedNanos().orElseThrow()));
+        if (extend && known.isEmpty() && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
             guard.arm();
             return clusterReader.read(budget.nextTimeout());
         }
-        ClusterView cluster = clusterReader.read(timeout);
+        ClusterView cluster = known.orElseGet(() -> clusterReader.read(timeout));
         // If the read has failed, this is the last known leader.
         if (extend && cluster.isLeader(local.name())) {
             guard.arm();

@@ -11,6 +11,7 @@ import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Lease;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -24,6 +25,7 @@ final class LeaseKeeper {
     private static final Logger LOG = LoggerFactory.getLogger(LeaseKeeper.class);
 
     private final Dcs dcs;
+    private final String basePath;
     private final Clock clock;
     private volatile LeaseView view = LeaseView.NONE;
     private Optional<Lease> lease = Optional.empty();
@@ -41,6 +43,7 @@ final class LeaseKeeper {
 
     private Duration workingTtl = Duration.ofSeconds(30);
     private boolean renewedInThisCycle;
+    private Optional<DcsSnapshot> keys = Optional.empty();
 
     /** The earliest time to retry a failed {@link #replace}, so that the attempt is not repeated in every HA cycle. */
     private Optional<Long> replaceNotBefore = Optional.empty();
@@ -48,8 +51,9 @@ final class LeaseKeeper {
     /** True if the lease was lost and the HA rules have not seen that yet. No new lease is requested meanwhile. */
     private boolean lossUnseen;
 
-    LeaseKeeper(Dcs dcs, Clock clock) {
+    LeaseKeeper(Dcs dcs, String basePath, Clock clock) {
         this.dcs = dcs;
+        this.basePath = basePath;
         this.clock = clock;
     }
 
@@ -84,6 +88,11 @@ final class LeaseKeeper {
 
     boolean renewedInThisCycle() {
         return renewedInThisCycle;
+    }
+
+    /** Returns the cluster's keys if the DCS has read them to confirm this HA cycle's renewal. */
+    Optional<DcsSnapshot> keysOfRenewal() {
+        return keys.filter(any -> renewedInThisCycle);
     }
 
     boolean isRenewalDue(Settings settings) {
@@ -157,7 +166,9 @@ final class LeaseKeeper {
                 requestedTtl = unconfirmed.get().ttl();
                 return confirmByRenewal(unconfirmed.get(), timeout);
             }
-            if (dcs.renew(lease.get(), timeout.get())) {
+            Dcs.Renewal renewal = dcs.renewAndRead(lease.get(), basePath, timeout.get());
+            keys = renewal.keys();
+            if (renewal.renewed()) {
                 view = new LeaseView(view.id(), view.times(), Optional.of(t0), false, Optional.empty());
                 renewedInThisCycle = true;
                 return true;
@@ -219,6 +230,7 @@ final class LeaseKeeper {
         }
         lease = Optional.of(granted);
         workingTtl = granted.ttl();
+        keys = Optional.empty();
         renewedInThisCycle = true;
         view = new LeaseView(
                 Optional.of(granted.id()),

@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.Timeline;
 
 /**
  * Warns when the agent has waited or retried for a minute without progress. A wait is identified across HA cycles by
@@ -18,6 +19,7 @@ final class StallWarnings {
     private record Stall(long firstNanos, long lastNanos, boolean reported) {}
 
     private final Map<String, Stall> stalls = new HashMap<>();
+    private Optional<Timeline> lastTimeline = Optional.empty();
 
     /** When each of the decisions' own warnings last occurred. */
     private final Map<String, Long> warnings = new HashMap<>();
@@ -28,9 +30,15 @@ final class StallWarnings {
         return decision.warning().filter(text -> warnings.put(text, now.monotonicNanos()) == null);
     }
 
-    /** Warns once if decisions with the same remedy recur for a minute, with no break longer than {@code gap}. */
-    Optional<String> after(Decision decision, Now now, Duration gap) {
-        stalls.values().removeIf(stall -> now.since(stall.lastNanos()).compareTo(gap) > 0);
+    /**
+     * Warns once if decisions with the same remedy recur for a minute, with no break longer than {@code gap}. A new
+     * timeline is progress, so that the waits of consecutive switchovers do not add up.
+     */
+    Optional<String> after(Decision decision, Optional<Timeline> timeline, Now now, Duration gap) {
+        boolean promoted = !timeline.equals(lastTimeline);
+        lastTimeline = timeline;
+        stalls.values()
+                .removeIf(stall -> promoted || now.since(stall.lastNanos()).compareTo(gap) > 0);
         return decision.remedy().flatMap(remedy -> {
             Stall stall = stalls.getOrDefault(remedy, new Stall(now.monotonicNanos(), now.monotonicNanos(), false));
             Duration waited = now.since(stall.firstNanos());

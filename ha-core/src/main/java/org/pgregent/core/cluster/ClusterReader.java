@@ -21,6 +21,7 @@ public final class ClusterReader {
     private final Clock clock;
     private ClusterView last = ClusterView.UNKNOWN;
     private Map<String, DcsSnapshot.Entry> lastEntries = Map.of();
+    private boolean unchanged;
     private boolean failing;
 
     public ClusterReader(Dcs dcs, ClusterLayout layout, Clock clock) {
@@ -35,11 +36,7 @@ public final class ClusterReader {
         }
         long before = clock.monotonicNanos();
         try {
-            DcsSnapshot snapshot = dcs.readAll(layout.base(), timeout);
-            last = layout.parse(snapshot, before, last, key -> isUnchanged(key, snapshot));
-            lastEntries = snapshot.entries();
-            failing = false;
-            return last;
+            return parse(dcs.readAll(layout.base(), timeout), before);
         } catch (DcsException e) {
             if (!failing) {
                 LOG.warn("Error communicating with DCS: {}", e.getMessage());
@@ -47,6 +44,21 @@ public final class ClusterReader {
             failing = true;
             return last.unreachable(e.getMessage());
         }
+    }
+
+    /** Parses keys whose read was sent no earlier than {@code readNanos}. */
+    public ClusterView parse(DcsSnapshot snapshot, long readNanos) {
+        last = layout.parse(snapshot, readNanos, last, key -> isUnchanged(key, snapshot));
+        unchanged = snapshot.entries().size() == lastEntries.size()
+                && lastEntries.keySet().stream().allMatch(key -> isUnchanged(key, snapshot));
+        lastEntries = snapshot.entries();
+        failing = false;
+        return last;
+    }
+
+    /** Whether the last two successful reads returned the same keys. */
+    public boolean isUnchanged() {
+        return unchanged;
     }
 
     /** Compares the values too, because a DCS that has lost its data may use a version again. */

@@ -14,6 +14,7 @@ import org.pgregent.core.model.Settings;
  * @param because the reason as one sentence for the operator; external tools match on some of these texts
  * @param remedy advice for the operator; it is logged as a warning if decisions with this remedy persist for a minute
  * @param warning a line that is logged as a warning at once, but only once for as long as decisions repeat it
+ * @param idleUntilNanos until when further HA cycles are needed only if the node's state or a watched key changes
  */
 public record Decision(
         Action action,
@@ -22,7 +23,8 @@ public record Decision(
         Duration revisitIn,
         String rule,
         Optional<String> remedy,
-        Optional<String> warning) {
+        Optional<String> warning,
+        Optional<Long> idleUntilNanos) {
 
     public Decision {
         requireNonNull(action, "action");
@@ -36,16 +38,21 @@ public record Decision(
     }
 
     public Decision(Action action, String because, Memory memory, Duration revisitIn, String rule) {
-        this(action, because, memory, revisitIn, rule, Optional.empty(), Optional.empty());
+        this(action, because, memory, revisitIn, rule, Optional.empty(), Optional.empty(), Optional.empty());
     }
 
     /** Adds advice for the operator, in full sentences, unless the decision already has more specific advice. */
     public Decision withRemedy(String text) {
-        return new Decision(action, because, memory, revisitIn, rule, remedy.or(() -> Optional.of(text)), warning);
+        return new Decision(
+                action, because, memory, revisitIn, rule, remedy.or(() -> Optional.of(text)), warning, idleUntilNanos);
     }
 
     public Decision withWarning(String text) {
-        return new Decision(action, because, memory, revisitIn, rule, remedy, Optional.of(text));
+        return new Decision(action, because, memory, revisitIn, rule, remedy, Optional.of(text), idleUntilNanos);
+    }
+
+    public Decision idleUntil(Optional<Long> nanos) {
+        return new Decision(action, because, memory, revisitIn, rule, remedy, warning, nanos);
     }
 
     /**
@@ -58,6 +65,6 @@ public record Decision(
     }
 
     Decision by(String ruleName) {
-        return new Decision(action, because, memory, revisitIn, ruleName, remedy, warning);
+        return new Decision(action, because, memory, revisitIn, ruleName, remedy, warning, idleUntilNanos);
     }
 }

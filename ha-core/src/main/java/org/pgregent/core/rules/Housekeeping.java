@@ -100,7 +100,24 @@ final class Housekeeping {
     static Optional<Decision> noAction(Situation s) {
         return s.waitBecause(describe(s)).map(decision -> Following.remedy(s)
                 .map(remedy -> decision.withRemedy(remedy).withWarning(remedy))
-                .orElse(decision));
+                .orElseGet(() -> decision.idleUntil(idleUntil(s))));
+    }
+
+    /**
+     * A streaming standby that waits for nothing needs to renew its lease only once per retry_timeout, by which any DCS
+     * request may be late. The stop margin is a second limit, so that in an outage of the DCS the standby's lease does
+     * not expire before the primary has to stop.
+     */
+    private static Optional<Long> idleUntil(Situation s) {
+        boolean idle = s.anotherLeads()
+                && s.postgres().isStreaming()
+                && s.lease().error().isEmpty()
+                && s.cluster().drain().isEmpty()
+                && s.memory().restart().planned().isEmpty()
+                && !s.memory().standby().isUnfit();
+        long period = Math.min(
+                s.settings().retryTimeout().toNanos(), s.times().stopMargin().toNanos());
+        return s.lease().renewedNanos().filter(any -> idle).map(renewed -> renewed + period);
     }
 
     static String describe(Situation s) {

@@ -46,7 +46,7 @@ class LeaseKeeperTest {
         }
     };
     private final MemoryDcsServer dcs = new MemoryDcsServer(() -> now, Duration.ofSeconds(1));
-    private final LeaseKeeper keeper = new LeaseKeeper(new SlowDcs(), clock);
+    private final LeaseKeeper keeper = new LeaseKeeper(new SlowDcs(), "/service/main", clock);
     private final Settings settings = settings(30);
 
     private static Settings settings(int ttl) {

@@ -6,16 +6,19 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.Timeline;
 
 class StallWarningsTest {
 
     private final StallWarnings stalls = new StallWarnings();
     private final List<String> warnings = new ArrayList<>();
+    private int timeline = 1;
 
     private static Decision waiting(String because) {
         return new Decision(new Action.Wait(), because, Memory.startingAt(0), Duration.ofSeconds(1), "rule");
@@ -23,7 +26,8 @@ class StallWarningsTest {
 
     private void decide(Decision decision, int second) {
         Now now = new Now(Duration.ofSeconds(second).toNanos(), Instant.EPOCH, 0);
-        stalls.after(decision, now, Duration.ofSeconds(30)).ifPresent(warnings::add);
+        stalls.after(decision, Optional.of(new Timeline(timeline)), now, Duration.ofSeconds(30))
+                .ifPresent(warnings::add);
     }
 
     @Test
@@ -33,6 +37,15 @@ class StallWarningsTest {
             decide(waiting("updated leader lock"), second + 1);
         }
         assertThat(warnings).containsExactly("No progress for 60 s: attempt 6 failed. Run this.");
+    }
+
+    @Test
+    void theWaitsOfConsecutiveSwitchoversDoNotAddUp() {
+        for (int second = 0; second < 300; second += 5) {
+            decide(waiting("waiting for the candidate").withRemedy("Run this."), second);
+            timeline++;
+        }
+        assertThat(warnings).isEmpty();
     }
 
     @Test

@@ -1,5 +1,6 @@
 package org.pgregent.core.sim;
 
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -12,6 +13,10 @@ final class DataLossCheck {
 
     private final SimCluster cluster;
     private Optional<Point> last = Optional.empty();
+    private SimNode lastPrimary;
+
+    /** Whether a standby had received the last write, but all such standbys were stopped when the election ended. */
+    private boolean successorsStopped;
 
     /**
      * The former leader's last published LSN, copied from the /status key when the leader key was last acquired. A copy
@@ -31,8 +36,9 @@ final class DataLossCheck {
         last = Optional.empty();
     }
 
-    void acknowledged(Point wal) {
+    void acknowledged(SimNode primary, Point wal) {
         last = Optional.of(wal);
+        lastPrimary = primary;
     }
 
     /**
@@ -48,6 +54,13 @@ final class DataLossCheck {
     void leaderKeyTaken() {
         leaseExpired = cluster.dcs().leaderLeaseExpired();
         published = optime(cluster);
+        List<PgServer> successors = cluster.nodes().stream()
+                .filter(node -> node != lastPrimary)
+                .map(SimNode::postgres)
+                .filter(pg -> pg.wal != null
+                        && last.filter(write -> write.isPrefixOf(pg.wal)).isPresent())
+                .toList();
+        successorsStopped = !successors.isEmpty() && successors.stream().noneMatch(PgServer::isReplica);
     }
 
     static Optional<Long> optime(SimCluster cluster) {
@@ -78,7 +91,9 @@ final class DataLossCheck {
         // A switchover or clean restart must lose no write. Skip this check in hand-written scenarios (isQuiet), which
         // may crash machines. Also skip it if the new primary is tagged nostream: such a node lags because it reads WAL
         // from the archive, and it may win the election while the only node with all WAL is being restarted.
+        // In asynchronous mode, the election does not wait for a successor that the operator has stopped as well.
         if (!leaseExpired
+                && !successorsStopped
                 && cluster.setup().hasOnlyHarmlessFaults()
                 && !cluster.setup().isQuiet()
                 && !node.tags().noStream()) {

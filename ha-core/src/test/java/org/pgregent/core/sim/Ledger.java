@@ -73,8 +73,8 @@ final class Ledger {
     }
 
     /** Records the last write of another site, which this cluster must have when it is promoted. */
-    void acknowledgedElsewhere(Point wal) {
-        losses.acknowledged(wal);
+    void acknowledgedElsewhere(SimNode server) {
+        losses.acknowledged(server, server.postgres().wal);
     }
 
     /**
@@ -99,10 +99,15 @@ final class Ledger {
     void clientsWrite() {
         for (SimNode node : cluster.nodes()) {
             PgServer pg = node.postgres();
-            if (pg.commit()) {
+            if (!clientsAreIdle() && pg.commit()) {
                 acknowledge(node, pg);
             }
         }
+    }
+
+    /** In one run of seven, the clients write nothing in every other minute. The standbys then skip HA cycles. */
+    private boolean clientsAreIdle() {
+        return cluster.setup().seed() % 7 == 6 && cluster.scheduler().now() / 60_000_000_000L % 2 == 1;
     }
 
     private void acknowledge(SimNode node, PgServer pg) {
@@ -116,7 +121,7 @@ final class Ledger {
         long timeline = pg.wal.branch().timeline();
         checkTimeline(node, timeline);
         timelineMax = timeline;
-        losses.acknowledged(upTo);
+        losses.acknowledged(node, upTo);
         acknowledged++;
     }
 

@@ -135,7 +135,7 @@ final class OtherSite {
         } else if (phase == Phase.RETURNING
                 && problem().isEmpty()
                 && cluster.operator().set("standby_cluster", null)) {
-            cluster.ledger().acknowledgedElsewhere(server.orElseThrow().postgres().wal);
+            cluster.ledger().acknowledgedElsewhere(server.orElseThrow());
             server.orElseThrow().postgres().state = State.STOPPED;
             phase = Phase.IDLE;
             cluster.faults().resume();

@@ -88,6 +88,16 @@ final class SimDcs extends SimPort implements Dcs {
         return call("renew", true, timeout, () -> server.renew(lease));
     }
 
+    /** Two runs of three have a DCS that returns the keys with a renewal, as etcd does. */
+    @Override
+    public Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
+        boolean reads = cluster.setup().seed() % 3 != 0;
+        return call("renew", true, timeout, () -> {
+            boolean renewed = server.renew(lease);
+            return new Renewal(renewed, renewed && reads ? Optional.of(server.readAll(prefix)) : Optional.empty());
+        });
+    }
+
     @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
         call("revoke", true, timeout, () -> {

@@ -9,12 +9,13 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Detects the exit of the postmaster. If this JVM has started it, the watcher sleeps until it exits. Otherwise it polls
- * every 20 ms, because {@code ProcessHandle.onExit} would then poll at intervals of up to 5 s.
+ * every 100 ms, because {@code ProcessHandle.onExit} would then poll at intervals of up to 5 s.
  */
 final class ExitWatcher implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ExitWatcher.class);
-    private static final long PERIOD_MILLIS = 20;
+    private static final long POLL_MILLIS = 100;
+    private static final long ORPHAN_POLL_MILLIS = 20;
 
     private final ServerProcesses processes;
     private final Thread thread;
@@ -73,7 +74,7 @@ final class ExitWatcher implements AutoCloseable {
     /** Sleeps for one polling interval, then until there is a postmaster that may have exited. Null after close(). */
     @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {
-        wait(PERIOD_MILLIS);
+        wait(POLL_MILLIS);
         while ((watched == null || !childExit.isDone()) && !closed) {
             wait();
         }
@@ -135,7 +136,7 @@ final class ExitWatcher implements AutoCloseable {
     @SuppressWarnings("WaitNotInLoop") // The wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized boolean pauseOrHasOther() throws InterruptedException {
         if (watched == null && !closed) {
-            wait(PERIOD_MILLIS);
+            wait(ORPHAN_POLL_MILLIS);
         }
         return watched != null || closed;
     }

@@ -51,6 +51,11 @@ final class PluginDcs implements Dcs {
     }
 
     @Override
+    public Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
+        return context.call(() -> plugin.renewAndRead(lease, prefix, timeout));
+    }
+
+    @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
         context.call(() -> {
             plugin.revoke(lease, timeout);

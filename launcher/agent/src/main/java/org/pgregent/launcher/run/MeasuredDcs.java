@@ -90,6 +90,11 @@ final class MeasuredDcs implements Dcs {
     }
 
     @Override
+    public Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
+        return timed(meters.leases(), () -> dcs.renewAndRead(lease, prefix, timeout));
+    }
+
+    @Override
     public void revoke(Lease lease, Duration timeout) throws DcsException {
         timed(meters.leases(), () -> {
             dcs.revoke(lease, timeout);

@@ -58,7 +58,7 @@ class LostRaceTest {
         Settings settings = Settings.from(new DynamicConfig(Map.of()), Duration.ofSeconds(20));
         Clock clock = new BootClock();
         Runnable waker = () -> {};
-        LeaseKeeper lease = new LeaseKeeper(dcs, clock);
+        LeaseKeeper lease = new LeaseKeeper(dcs, "/service/main", clock);
         lease.renewIfDue(settings, false, false, () -> CALL);
         LocalNode local = new LocalNode(
                 "main",

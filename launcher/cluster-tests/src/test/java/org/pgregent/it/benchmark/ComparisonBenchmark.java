@@ -279,9 +279,17 @@ final class ComparisonBenchmark implements Callable<Integer> {
                         agent,
                         (dcsRequests() - requests) / IDLE_SECONDS);
             }
+            Map<DemoNode, Duration> used = new HashMap<>();
             for (DemoNode node : harness.nodes()) {
-                double millis = (double) cpuTime(node).minus(before.get(node)).toMillis();
-                results.add("Idle CPU, " + setting + " (% of a core)", agent, millis / 10 / IDLE_SECONDS);
+                used.put(node, cpuTime(node).minus(before.get(node)));
+            }
+            DemoNode leader = harness.leader();
+            for (DemoNode node : harness.nodes()) {
+                results.add(
+                        "Idle CPU, %s, %s (%% of a core)"
+                                .formatted(node.equals(leader) ? "primary" : "standby", setting),
+                        agent,
+                        used.get(node).toMillis() / 10.0 / IDLE_SECONDS);
                 String status =
                         Files.readString(Path.of("/proc/" + process(node).pid() + "/status"));
                 results.add(
