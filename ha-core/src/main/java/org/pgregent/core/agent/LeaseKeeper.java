@@ -166,7 +166,10 @@ final class LeaseKeeper {
                 requestedTtl = unconfirmed.get().ttl();
                 return confirmByRenewal(unconfirmed.get(), timeout);
             }
-            Dcs.Renewal renewal = dcs.renewAndRead(lease.get(), basePath, timeout.get());
+            // After a failure, send the smallest request, because the lease may be renewable although the keys cannot be read.
+            Dcs.Renewal renewal = view.error().isEmpty()
+                    ? dcs.renewAndRead(lease.get(), basePath, timeout.get())
+                    : new Dcs.Renewal(dcs.renew(lease.get(), timeout.get()), Optional.empty());
             keys = renewal.keys();
             if (renewal.renewed()) {
                 view = new LeaseView(view.id(), view.times(), Optional.of(t0), false, Optional.empty());

@@ -97,8 +97,10 @@ public final class Race {
     public static Verdict checkForSuccessor(Situation s) {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
         // This node's vote counts if it can start again as a standby, as a hanging primary does after it is killed.
-        boolean mayVote =
-                s.hasData() && (s.postgres().standbySignal() || s.postgres().runsAsPrimary());
+        // A standby abstains while it rejects the agent.
+        boolean mayVote = s.hasData()
+                && (s.postgres().standbySignal() && !s.postgres().rejectsAgent()
+                        || s.postgres().runsAsPrimary());
         return firstVerdict(
                 () -> lostTo(s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
                         .filter(answer -> others(s).contains(answer.name()) && !answer.writable())

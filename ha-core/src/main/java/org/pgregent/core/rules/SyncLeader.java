@@ -55,7 +55,11 @@ final class SyncLeader {
     static Optional<Decision> beforePromotion(Situation s) {
         if (!s.settings().sync().isOn()) {
             // A value that is left over from strict mode would block all commits until the first checkpoint has ended.
-            return s.postgres().sync().names().isEmpty() ? Optional.empty() : Housekeeping.applyConfiguration(s);
+            StandbyNames names = s.postgres().sync().names();
+            String ofUser = s.settings().postgres().parameters().getOrDefault("synchronous_standby_names", "");
+            return names.isEmpty() || names.equals(StandbyNames.parse(ofUser))
+                    ? Optional.empty()
+                    : Housekeeping.applyConfiguration(s);
         }
         if (s.sync().isEmpty()) {
             return enable(s);

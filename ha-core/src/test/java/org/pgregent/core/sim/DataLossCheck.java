@@ -15,7 +15,7 @@ final class DataLossCheck {
     private Optional<Point> last = Optional.empty();
     private SimNode lastPrimary;
 
-    /** Whether a standby had received the last write, but all such standbys were stopped when the election ended. */
+    /** Whether standbys had received the last write, but an operator shut them all down before the election ended. */
     private boolean successorsStopped;
 
     /**
@@ -54,13 +54,13 @@ final class DataLossCheck {
     void leaderKeyTaken() {
         leaseExpired = cluster.dcs().leaderLeaseExpired();
         published = optime(cluster);
-        List<PgServer> successors = cluster.nodes().stream()
-                .filter(node -> node != lastPrimary)
-                .map(SimNode::postgres)
-                .filter(pg -> pg.wal != null
-                        && last.filter(write -> write.isPrefixOf(pg.wal)).isPresent())
+        List<SimNode> successors = cluster.nodes().stream()
+                .filter(node -> node != lastPrimary && node.postgres().wal != null)
+                .filter(node -> last.filter(write -> write.isPrefixOf(node.postgres().wal)).isPresent())
                 .toList();
-        successorsStopped = !successors.isEmpty() && successors.stream().noneMatch(PgServer::isReplica);
+        successorsStopped = !cluster.syncGuarantee().isActive()
+                && !successors.isEmpty()
+                && successors.stream().allMatch(SimNode::isDownOnRequest);
     }
 
     static Optional<Long> optime(SimCluster cluster) {

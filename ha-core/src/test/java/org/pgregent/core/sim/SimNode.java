@@ -26,6 +26,7 @@ final class SimNode {
     private Optional<SimDcs> dcs = Optional.empty();
     private Optional<SimThread> loop = Optional.empty();
     private boolean wakeRequested;
+    private long shutDownAt;
     private boolean mayRestart = true;
     private int agentStarts;
 
@@ -302,10 +303,16 @@ final class SimNode {
         clock.reboot(cluster.random().nextLong(1_000_000_000_000_000L));
     }
 
+    /** Whether PostgreSQL has not accepted connections since an operator shut the agent down. */
+    boolean isDownOnRequest() {
+        return !postgres.isReplica() && shutDownAt > postgres.openedAt;
+    }
+
     void shutDownAgent() {
         agent.ifPresent(a -> {
             cluster.trace().add(name(), "FAULT an operator shuts the agent down");
             disturb();
+            shutDownAt = cluster.scheduler().now();
             a.requestShutdown();
             loop.ifPresent(SimThread::wake);
             wakeRequested = true;

@@ -1,11 +1,15 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
 import static org.pgregent.it.ClusterHarness.run;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.LocalDateTime;
+import java.time.ZoneId;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
@@ -74,6 +78,26 @@ class AgentProcessBadDaysIT {
             // Change a PostgreSQL parameter. To apply it, the agent must load further classes from the overwritten jar,
             // which fails. The agent must then exit while PostgreSQL keeps running.
             assertParameterChangeTerminatesOnlyTheAgent(etcd, harness, primary, started);
+        }
+    }
+
+    /** Java takes IST for India's time zone. PostgreSQL has no time zone of that name. */
+    @Test
+    void postgresDoesNotKnowTheTimeZoneOfTheAgent() throws Exception {
+        DemoNode.Host host = new DemoNode.Host("127.0.0.1", List.of("env", "TZ=IST"));
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("time-zone", List.of(host, host), ClusterHarness.SHORT_TTL)
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            DemoNode old = harness.leader();
+
+            harness.terminate(old);
+
+            DemoNode next = harness.awaitLeaderOtherThan(old);
+            String logged = harness.logOf(next).lines().filter(line -> line.contains(" INFO: ")).findFirst().orElseThrow();
+            assertThat(LocalDateTime.parse(logged.substring(0, 19).replace(' ', 'T')))
+                    .as("the log has the local time")
+                    .isCloseTo(LocalDateTime.now(ZoneId.of("Asia/Kolkata")), within(1, ChronoUnit.HOURS));
         }
     }
 

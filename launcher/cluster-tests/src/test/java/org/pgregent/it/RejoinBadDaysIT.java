@@ -140,6 +140,14 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
     }
 
     @Test
+    void restoreCommandIsSetToAnEmptyString() throws Exception {
+        Map<String, Object> postgresql = Map.of("use_pg_rewind", true, "recovery_conf", Map.of("restore_command", ""));
+        try (ClusterHarness harness = cluster("empty-restore", 2, postgresql)) {
+            assertThatADivergedPrimaryRejoins(harness.started());
+        }
+    }
+
+    @Test
     void pgWaldumpIsNotInstalled() throws Exception {
         try (ClusterHarness harness = cluster("no-waldump", 2, Map.of("use_pg_rewind", true))) {
             Path bin = Files.createDirectory(harness.cluster().directory().resolve("bin"));

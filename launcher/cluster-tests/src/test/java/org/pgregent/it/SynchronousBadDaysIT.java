@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
@@ -176,6 +177,23 @@ class SynchronousBadDaysIT {
             harness.awaitInLog(last, "promoted self to leader");
             assertThat(harness.logOf(last))
                     .containsSubsequence("Disabled synchronous replication", "applying it", "promoted self to leader");
+        }
+    }
+
+    /** No standby can exist yet, so no commit of the bootstrap may wait for one. */
+    @Test
+    void aClusterInStrictModeIsBootstrappedWithAScript() throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = create("strict-bootstrap", 2, "strict", dcs)) {
+            String script = TestedPostgres.binDir() + "/psql -c 'CREATE TABLE t AS SELECT 42'";
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "bootstrap").put("post_bootstrap", script);
+                    return config;
+                });
+            }
+
+            assertThat(harness.awaitValue(harness.started().leader(), "TABLE t")).isEqualTo("42");
         }
     }
 

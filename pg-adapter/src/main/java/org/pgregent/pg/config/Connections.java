@@ -270,7 +270,7 @@ public final class Connections {
                 properties.setProperty(KEYS.get(key), value);
             }
         });
-        PemKeySocketFactory.useIfNeeded(properties);
+        PemKeySocketFactory.useIfPossible(properties);
         properties.setProperty("ApplicationName", applicationName);
         properties.setProperty("connectTimeout", Integer.toString(seconds));
         properties.setProperty("socketTimeout", Integer.toString(seconds));

@@ -94,6 +94,8 @@ public final class Users {
                 "--log_min_duration_statement=-1",
                 "--log_min_error_statement=panic",
                 "--exit_on_error=on",
+                // Even in single-user mode, a commit would wait for synchronous_standby_names.
+                "--synchronous_commit=local",
                 "postgres"));
         return command;
     }

@@ -4,8 +4,11 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.ZoneId;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.SimpleTimeZone;
+import java.util.TimeZone;
 
 /**
  * Builds an agent's JVM command line, with a small heap. The JVM exits at once on OutOfMemoryError, which is safe
@@ -39,10 +42,32 @@ public final class Jvm {
     /** Sets system properties that the user has not set. Must be called before the first subprocess or DNS lookup. */
     public static void setDefaults() {
         chooseLaunchMechanism();
+        TimeZone.setDefault(new UtcForPgjdbc(ZoneId.systemDefault()));
         // Netty would reserve buffers in chunks of 4 MB, but messages of the DCS are small.
         System.getProperties().putIfAbsent("io.netty.allocator.maxOrder", "4");
         // During a DNS outage, keep using the last known addresses for up to a week (Java 21 and later).
         System.getProperties().putIfAbsent("sun.net.inetaddr.stale.ttl", "604800");
+    }
+
+    /**
+     * pgjdbc sends the ID of the default time zone with every login, and PostgreSQL rejects the login if it does not know
+     * that ID, such as US/Pacific without Debian's tzdata-legacy. java.time, and so the log, keeps the local time zone.
+     */
+    private static final class UtcForPgjdbc extends SimpleTimeZone {
+
+        private static final long serialVersionUID = 1L;
+
+        private final ZoneId local;
+
+        UtcForPgjdbc(ZoneId local) {
+            super(0, "UTC");
+            this.local = local;
+        }
+
+        @Override
+        public ZoneId toZoneId() {
+            return local;
+        }
     }
 
     /**

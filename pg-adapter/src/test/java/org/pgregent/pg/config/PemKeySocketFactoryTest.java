@@ -1,0 +1,79 @@
+package org.pgregent.pg.config;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.concurrent.FutureTask;
+import javax.net.ssl.SSLHandshakeException;
+import javax.net.ssl.SSLSocket;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.dcs.testkit.TestCertificates;
+
+class PemKeySocketFactoryTest {
+
+    @TempDir
+    Path directory;
+
+    private final Properties connection = new Properties();
+    private TestCertificates.Issued client;
+
+    @BeforeEach
+    void issueCertificate() throws IOException {
+        TestCertificates ca = TestCertificates.in(directory.resolve("own"));
+        client = ca.issue("replicator");
+        connection.setProperty("sslrootcert", ca.ca().toString());
+        connection.setProperty("sslcert", client.certificate().toString());
+        connection.setProperty("sslkey", client.key().toString());
+    }
+
+    @Test
+    void aBinaryKeyIsLeftToPgjdbc() throws IOException {
+        Files.write(client.key(), new byte[] {0x30, (byte) 0x82, 4});
+        PemKeySocketFactory.useIfPossible(connection);
+        assertThat(connection).doesNotContainKey("sslfactory");
+    }
+
+    @Test
+    void aMissingCertificateIsLeftToPgjdbc() throws IOException {
+        Files.delete(client.certificate());
+        PemKeySocketFactory.useIfPossible(connection);
+        assertThat(connection).doesNotContainKey("sslfactory");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"verify-ca", "VERIFY-FULL"})
+    void aServerOfAnotherCaIsRejected(String mode) throws Exception {
+        TestCertificates.Issued impostor = TestCertificates.in(directory.resolve("other")).issue("db", "IP:127.0.0.1");
+        TlsFiles files = new TlsFiles(
+                Optional.empty(), Optional.of(impostor.certificate()), Optional.of(impostor.key()), Optional.empty(), false);
+        connection.setProperty("sslmode", mode);
+        InetAddress loopback = InetAddress.getLoopbackAddress();
+        try (ServerSocket server = ReloadingTls.readOnce(files).getServerSocketFactory().createServerSocket(0, 1, loopback);
+                Socket socket = new PemKeySocketFactory(connection).createSocket(loopback, server.getLocalPort())) {
+            FutureTask<Integer> answer = new FutureTask<>(() -> {
+                try (Socket accepted = server.accept()) {
+                    return accepted.getInputStream().read();
+                }
+            });
+            new Thread(answer).start();
+
+            assertThatThrownBy(((SSLSocket) socket)::startHandshake)
+                    .isInstanceOf(SSLHandshakeException.class)
+                    .hasMessageContaining("PKIX");
+        }
+    }
+}
