@@ -47,6 +47,7 @@ import org.pgregent.pg.observe.ReplayedTimeline;
 import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.observe.Slots;
 import org.pgregent.pg.observe.StallWatcher;
+import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.observe.WalSenders;
@@ -126,7 +127,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new Users(config, programs, sql, passwords, files.conf()),
                 files,
                 passwords,
-                new BootstrapServer(config, process, probe, files, passwords, connections));
+                new BootstrapServer(
+                        config, process, probe, files, passwords, connections, new StartParameters(controlData)));
         this.replicas = new ReplicaCreation(
                 config,
                 dataDirectory,

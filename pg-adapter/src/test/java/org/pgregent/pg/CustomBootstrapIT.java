@@ -64,10 +64,13 @@ class CustomBootstrapIT {
     }
 
     private PgFixture node(String name, CustomBootstrap custom, Optional<String> postBootstrap) throws Exception {
+        return node(name, new Bootstrap(List.of(), List.of(), Optional.of(custom), postBootstrap));
+    }
+
+    private PgFixture node(String name, Bootstrap bootstrap) throws Exception {
         Path home = tempDir.resolve("node-" + name);
-        return new PgFixture(PgFixture.withBootstrap(
-                PgFixture.config(home, name, FreePorts.take(), PgFixture.USERS),
-                new Bootstrap(List.of(), List.of(), Optional.of(custom), postBootstrap)));
+        return new PgFixture(
+                PgFixture.withBootstrap(PgFixture.config(home, name, FreePorts.take(), PgFixture.USERS), bootstrap));
     }
 
     @Test
@@ -103,9 +106,47 @@ class CustomBootstrapIT {
                     .as("an existing role gets the missing attributes")
                     .isEqualTo("t");
             cloneWithCustomMethod(a);
-            restore(a);
+            restore(a, Map.of("recovery_target_action", "promote"));
             bootstrapServerExitsWithItsAgent(a);
         }
+    }
+
+    @Test
+    void theBootstrapRulesAreAppendedAfterACustomCommand() throws Exception {
+        Path make = script("make", program("initdb") + " -D \"$dir\" -U postgres -N -A trust > /dev/null");
+        CustomBootstrap custom = new CustomBootstrap("own", make.toString(), Map.of(), true, false, Map.of());
+        List<String> rules = List.of("host replication replicator 192.0.2.0/24 scram-sha-256");
+        try (PgFixture a = node("a", new Bootstrap(List.of(), rules, Optional.of(custom), Optional.empty()))) {
+            assertThat(a.primary().query("SELECT count(*) FROM pg_hba_file_rules WHERE address = '192.0.2.0'"))
+                    .isEqualTo("1");
+        }
+    }
+
+    @Test
+    void thePasswordsAreHashedAsPasswordEncryptionSaysAndNotAsInitdbChose() throws Exception {
+        PostgresSettings settings = withParameter("password_encryption", "scram-sha-256");
+        try (PgFixture a = node("a", new Bootstrap(List.of("auth=md5", "no-sync"), List.of()))) {
+            a.postgres.initialize(settings, LONG);
+            a.postgres.startPrimary(settings, LONG);
+
+            assertThat(a.query("SELECT string_agg(left(rolpassword, 5), ' ') FROM pg_authid WHERE rolcanlogin"))
+                    .isEqualTo("SCRAM SCRAM SCRAM");
+        }
+    }
+
+    @Test
+    void aBackupOfAServerWithHigherLimitsIsRestored() throws Exception {
+        try (PgFixture a = new PgFixture(tempDir, "a")) {
+            a.postgres.initialize(PostgresSettings.NONE, LONG);
+            a.postgres.startPrimary(withParameter("max_connections", "150"), LONG);
+            a.sql("CREATE TABLE t AS SELECT 1 AS x");
+
+            restore(a, Map.of());
+        }
+    }
+
+    private static PostgresSettings withParameter(String name, String value) {
+        return new PostgresSettings(new TreeMap<>(Map.of(name, value)), Map.of(), List.of());
     }
 
     private void aFailedPostBootstrapLeavesTheClusterUnfinished(PgFixture a) throws Exception {
@@ -147,7 +188,7 @@ class CustomBootstrapIT {
     }
 
     /** Bootstraps a cluster from a base backup and replays all archived WAL. */
-    private void restore(PgFixture a) throws Exception {
+    private void restore(PgFixture a, Map<String, String> target) throws Exception {
         Path backup = tempDir.resolve("backup");
         Path restore = script(
                 "restore",
@@ -165,8 +206,8 @@ class CustomBootstrapIT {
                         Deadline.in(LONG),
                         line -> {})
                 .orThrow();
-        Map<String, String> recovery =
-                Map.of("restore_command", "cp '" + tempDir + "/%f' %p", "recovery_target_action", "promote");
+        Map<String, String> recovery = new TreeMap<>(target);
+        recovery.put("restore_command", "cp '" + tempDir + "/%f' %p");
         CustomBootstrap custom = new CustomBootstrap("backup", restore.toString(), Map.of(), true, false, recovery);
         try (PgFixture c = node("c", custom, Optional.empty())) {
             Files.createDirectories(c.dataDir().getParent());

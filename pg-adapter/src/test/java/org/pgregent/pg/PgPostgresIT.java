@@ -1,6 +1,7 @@
 package org.pgregent.pg;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.pgregent.pg.PgFixture.LONG;
 import static org.pgregent.pg.PgFixture.await;
@@ -330,6 +331,24 @@ class PgPostgresIT {
             var before = a.view().control().orElseThrow().checkpoint();
             a.postgres.checkpoint(LONG);
             assertThat(a.view().control().orElseThrow().checkpoint()).isNotEqualTo(before);
+        }
+    }
+
+    @Test
+    void aCheckpointMayTakeLongerThanTheTimeoutsOfTheSuperuser() throws Exception {
+        a.primary();
+        long checkpointer =
+                Long.parseLong(a.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"));
+        // transaction_timeout exists since PostgreSQL 17.
+        a.sql(a.query("""
+                SELECT string_agg(format('ALTER ROLE CURRENT_USER SET %s = 1000', name), ';') FROM pg_settings
+                WHERE name IN ('statement_timeout', 'transaction_timeout')"""));
+        PgFixture.signal("STOP", checkpointer);
+        java.lang.Process resume = new ProcessBuilder("sh", "-c", "sleep 3; kill -CONT " + checkpointer).start();
+        try {
+            assertThatCode(() -> a.postgres.checkpoint(LONG)).doesNotThrowAnyException();
+        } finally {
+            resume.waitFor();
         }
     }
 

@@ -166,7 +166,8 @@ final class LeaseKeeper {
                 requestedTtl = unconfirmed.get().ttl();
                 return confirmByRenewal(unconfirmed.get(), timeout);
             }
-            // After a failure, send the smallest request, because the lease may be renewable although the keys cannot be read.
+            // After a failure, send the smallest request, because the lease may be renewable although the keys cannot
+            // be read.
             Dcs.Renewal renewal = view.error().isEmpty()
                     ? dcs.renewAndRead(lease.get(), basePath, timeout.get())
                     : new Dcs.Renewal(dcs.renew(lease.get(), timeout.get()), Optional.empty());

@@ -10,6 +10,10 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
 
     private static final String COMPRESS = "compress";
 
+    /** Many templates for Patroni name these reserved options with the values that the agent uses anyway. */
+    private static final Set<String> IMPLIED_BASEBACKUP_OPTIONS =
+            Set.of("wal-method=stream", "xlog-method=stream", "format=plain", "format=p");
+
     /** The options that users may not set, because the agent sets them or they would break the operation. */
     private static final Map<Program, Set<String>> RESERVED_OPTIONS = Map.of(
             Program.INITDB,
@@ -107,6 +111,9 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
         }
 
         private void add(String option, String name, String value) {
+            if (program == Program.BASEBACKUP && IMPLIED_BASEBACKUP_OPTIONS.contains(option)) {
+                return;
+            }
             if (RESERVED_OPTIONS.getOrDefault(program, Set.of()).contains(name)) {
                 refuse(name, "is reserved for the agent or would interfere with it");
             } else if (program == Program.BASEBACKUP && name.equals(COMPRESS) && !value.startsWith("server-")) {

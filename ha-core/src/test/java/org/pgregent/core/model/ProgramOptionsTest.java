@@ -42,6 +42,13 @@ class ProgramOptionsTest {
     }
 
     @Test
+    void aReservedOptionMayHaveTheValueThatTheAgentUses() {
+        assertThat(basebackup(Map.of("wal-method", "stream", "format", "plain")))
+                .isEqualTo(new ProgramOptions(List.of(), List.of()));
+        assertThat(basebackup(Map.of("wal-method", "none")).refused()).hasSize(1);
+    }
+
+    @Test
     void allowsOnlyServerSideCompression() {
         assertThat(basebackup(Map.of("compress", "server-lz4")).accepted()).containsExactly("compress=server-lz4");
         for (Object refused : List.of(Map.of("compress", 5), List.of("compress"), List.of("compress=gzip"))) {

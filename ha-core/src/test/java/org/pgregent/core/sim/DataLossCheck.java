@@ -56,7 +56,8 @@ final class DataLossCheck {
         published = optime(cluster);
         List<SimNode> successors = cluster.nodes().stream()
                 .filter(node -> node != lastPrimary && node.postgres().wal != null)
-                .filter(node -> last.filter(write -> write.isPrefixOf(node.postgres().wal)).isPresent())
+                .filter(node -> last.filter(write -> write.isPrefixOf(node.postgres().wal))
+                        .isPresent())
                 .toList();
         successorsStopped = !cluster.syncGuarantee().isActive()
                 && !successors.isEmpty()

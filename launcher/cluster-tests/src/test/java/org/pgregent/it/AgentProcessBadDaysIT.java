@@ -86,7 +86,8 @@ class AgentProcessBadDaysIT {
     void postgresDoesNotKnowTheTimeZoneOfTheAgent() throws Exception {
         DemoNode.Host host = new DemoNode.Host("127.0.0.1", List.of("env", "TZ=IST"));
         try (EtcdServer etcd = EtcdServer.start();
-                ClusterHarness harness = ClusterHarness.create("time-zone", List.of(host, host), ClusterHarness.SHORT_TTL)
+                ClusterHarness harness = ClusterHarness.create(
+                                "time-zone", List.of(host, host), ClusterHarness.SHORT_TTL)
                         .withDcs("etcd3", etcd.section())
                         .started()) {
             DemoNode old = harness.leader();
@@ -94,7 +95,11 @@ class AgentProcessBadDaysIT {
             harness.terminate(old);
 
             DemoNode next = harness.awaitLeaderOtherThan(old);
-            String logged = harness.logOf(next).lines().filter(line -> line.contains(" INFO: ")).findFirst().orElseThrow();
+            String logged = harness.logOf(next)
+                    .lines()
+                    .filter(line -> line.contains(" INFO: "))
+                    .findFirst()
+                    .orElseThrow();
             assertThat(LocalDateTime.parse(logged.substring(0, 19).replace(' ', 'T')))
                     .as("the log has the local time")
                     .isCloseTo(LocalDateTime.now(ZoneId.of("Asia/Kolkata")), within(1, ChronoUnit.HOURS));

@@ -193,7 +193,8 @@ class SynchronousBadDaysIT {
                 });
             }
 
-            assertThat(harness.awaitValue(harness.started().leader(), "TABLE t")).isEqualTo("42");
+            assertThat(harness.awaitValue(harness.started().leader(), "TABLE t"))
+                    .isEqualTo("42");
         }
     }
 

@@ -129,7 +129,8 @@ public final class Connections {
         // Only a superuser may set pg_stat_statements.track, so the rewind user's login would fail with it.
         properties.setProperty(
                 "options", SESSION_OPTIONS + deadline.leftMillis() + " -c pg_stat_statements.track=none");
-        return openLocal(config.network().socket(), database.orElse(config.database()), properties);
+        return withoutTransactionTimeout(
+                openLocal(config.network().socket(), database.orElse(config.database()), properties));
     }
 
     public Connection localReplication(Deadline deadline) throws SQLException {
@@ -172,7 +173,20 @@ public final class Connections {
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {
         Properties properties = properties(user, config.name().value(), deadline);
         properties.setProperty("options", SESSION_OPTIONS + deadline.leftMillis());
-        return open(node.addresses(), node.database(), properties);
+        return withoutTransactionTimeout(open(node.addresses(), node.database(), properties));
+    }
+
+    /** That timeout would terminate a long CHECKPOINT. It cannot be a login option, because older servers reject it. */
+    private static Connection withoutTransactionTimeout(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            if (PgVersions.TRANSACTION_TIMEOUT.isIn(connection.getMetaData().getDatabaseMajorVersion())) {
+                statement.execute("SET transaction_timeout = 0");
+            }
+            return connection;
+        } catch (SQLException e) {
+            connection.close();
+            throw e;
+        }
     }
 
     /** Opens a replication connection as the replication user, which pg_hba.conf admits wherever it admits standbys. */

@@ -20,6 +20,7 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.observe.PgProbe;
+import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.DataDirectoryContent;
@@ -47,6 +48,7 @@ public final class BootstrapServer {
     private final PgConfigFiles files;
     private final PgPass passwords;
     private final Connections connections;
+    private final StartParameters startParameters;
     private Path socketDir;
 
     public BootstrapServer(
@@ -55,20 +57,25 @@ public final class BootstrapServer {
             PgProbe probe,
             PgConfigFiles files,
             PgPass passwords,
-            Connections connections) {
+            Connections connections,
+            StartParameters startParameters) {
         this.config = config;
         this.process = process;
         this.probe = probe;
         this.files = files;
         this.passwords = passwords;
         this.connections = connections;
+        this.startParameters = startParameters;
     }
 
     /** Starts the server, waits until it is a primary (recovery may take hours), and returns its socket directory. */
     Path start(PostgresSettings settings, Map<String, String> overrides, Deadline deadline)
             throws PostgresException, InterruptedException {
         createSocketDir();
-        SortedMap<String, String> parameters = files.commandLine();
+        // Recovery with hot_standby stops if the backup's primary had higher limits, such as max_connections.
+        SortedMap<String, String> parameters = overrides.isEmpty() || overrides.containsKey("hot_standby")
+                ? files.commandLine()
+                : startParameters.ofStandby(files.commandLine(), deadline);
         parameters.put("listen_addresses", "");
         parameters.put("unix_socket_directories", socketDir.toString());
         parameters.put("hba_file", rules().toString());

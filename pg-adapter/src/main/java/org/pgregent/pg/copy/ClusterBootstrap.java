@@ -1,8 +1,10 @@
 package org.pgregent.pg.copy;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -86,8 +88,28 @@ public final class ClusterBootstrap {
         if (custom.isPresent() || config.bootstrap().postBootstrap().isPresent()) {
             setUp(settings, custom, deadline);
         }
-        users.create(deadline);
+        appendRules();
+        users.create(settings, deadline);
         dataDirectory.markComplete();
+    }
+
+    /** Appends bootstrap.pg_hba to the file that PostgreSQL will read, unless postgresql.pg_hba replaces that file. */
+    private void appendRules() throws PostgresException {
+        if (config.bootstrap().pgHba().isEmpty() || !config.pgHba().isEmpty()) {
+            return;
+        }
+        Path inConfigDir = config.directories().configDir().resolve("pg_hba.conf");
+        Path file = Files.exists(inConfigDir) ? inConfigDir : config.dataDir().resolve("pg_hba.conf");
+        String rules = "\n" + String.join("\n", config.bootstrap().pgHba()) + "\n";
+        try {
+            if (Files.notExists(file)) {
+                AtomicFiles.write(file, rules, AtomicFiles.modeIn(config.dataDir()));
+            } else if (!new String(Files.readAllBytes(file), StandardCharsets.UTF_8).contains(rules)) {
+                Files.writeString(file, rules, StandardOpenOption.APPEND);
+            }
+        } catch (IOException e) {
+            throw new PostgresException("cannot add bootstrap.pg_hba to " + file + ": " + DataDirectory.reason(e), e);
+        }
     }
 
     /**

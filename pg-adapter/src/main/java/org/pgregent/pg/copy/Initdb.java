@@ -3,7 +3,6 @@ package org.pgregent.pg.copy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -82,15 +81,10 @@ public final class Initdb {
                 : List.of("--auth-local=" + (peer ? "peer" : "scram-sha-256"), "--auth-host=scram-sha-256");
     }
 
-    /** Sets up pg_hba.conf, unless {@code postgresql.pg_hba} will replace the file at the first start. */
+    /** Sets up pg_hba.conf, unless the configuration has rules for it. */
     private void admitMembers() throws IOException, PostgresException {
         Path file = config.dataDir().resolve("pg_hba.conf");
-        if (!config.pgHba().isEmpty()) {
-            return;
-        }
-        if (!config.bootstrap().pgHba().isEmpty()) {
-            Files.writeString(
-                    file, "\n" + String.join("\n", config.bootstrap().pgHba()) + "\n", StandardOpenOption.APPEND);
+        if (!config.pgHba().isEmpty() || !config.bootstrap().pgHba().isEmpty()) {
             return;
         }
         if (passwords.users().superuser().password().isEmpty()) {

@@ -251,7 +251,8 @@ public final class PgRewind {
                 ConnInfo.of(leader, user(), config.name().value(), Optional.empty(), major)));
         boolean configElsewhere = !config.directories().configDir().equals(config.dataDir());
         boolean knowsConfigFile = PgVersions.REWIND_CONFIG_FILE.isIn(major);
-        boolean restores = !files.value("restore_command").orElse("").isBlank() && PgVersions.REWIND_RESTORES_WAL.isIn(major);
+        boolean restores =
+                !files.value("restore_command").orElse("").isBlank() && PgVersions.REWIND_RESTORES_WAL.isIn(major);
         if (restores && (!configElsewhere || knowsConfigFile)) {
             command.add("--restore-target-wal");
         }

@@ -6,6 +6,7 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
@@ -22,6 +23,8 @@ import org.slf4j.LoggerFactory;
 public final class Users {
 
     private static final Logger LOG = LoggerFactory.getLogger(Users.class);
+
+    private static final String ENCRYPTION = "password_encryption";
 
     /** The functions that pg_rewind calls on the source server; see the notes in the pg_rewind manual page. */
     private static final List<String> REWIND_FUNCTIONS = List.of(
@@ -63,8 +66,8 @@ public final class Users {
     }
 
     /** Creates the users, or updates their privileges and passwords if they exist. The server must be stopped. */
-    void create(Deadline deadline) throws PostgresException, InterruptedException {
-        List<String> statements = statements();
+    void create(PostgresSettings settings, Deadline deadline) throws PostgresException, InterruptedException {
+        List<String> statements = statements(settings);
         if (statements.isEmpty()) {
             return;
         }
@@ -100,10 +103,17 @@ public final class Users {
         return command;
     }
 
-    private List<String> statements() throws PostgresException {
+    private List<String> statements(PostgresSettings settings) throws PostgresException {
         PgConfig.Authentication users = passwords.users();
         String superuser = users.superuser().username();
         List<String> statements = new ArrayList<>();
+        // initdb may have chosen MD5, and a scram-sha-256 rule in pg_hba.conf rejects a user with an MD5 hash.
+        String encryption = config.parameters()
+                .getOrDefault(ENCRYPTION, settings.parameters().get(ENCRYPTION));
+        if ("scram-sha-256".equalsIgnoreCase(encryption)) {
+            statements.add("SET password_encryption = 'scram-sha-256'");
+            statements.add(user(users.superuser(), "LOGIN"));
+        }
         if (!users.replication().username().equals(superuser)) {
             statements.add(user(users.replication(), "LOGIN REPLICATION"));
         }

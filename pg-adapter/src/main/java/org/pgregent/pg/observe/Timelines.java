@@ -36,7 +36,8 @@ final class Timelines {
     static List<HistoryLine> read(Path dataDir, Timeline timeline) {
         Path file = dataDir.resolve("pg_wal").resolve(String.format("%08X.history", timeline.number()));
         try {
-            return parse(Files.readString(file, StandardCharsets.UTF_8));
+            // The name of a restore point is in the encoding of its database, so tolerate invalid bytes.
+            return parse(new String(Files.readAllBytes(file), StandardCharsets.UTF_8));
         } catch (NoSuchFileException none) {
             return List.of();
         } catch (IOException | IllegalArgumentException e) {

@@ -28,6 +28,7 @@ public enum PgVersions {
     ARCHIVE_LIBRARY(15),
     REQUIRE_AUTH(16),
     SSLNEGOTIATION(17),
+    TRANSACTION_TIMEOUT(17),
     /** Standbys can synchronize logical replication slots by themselves. */
     FAILOVER_SLOTS(17);
 

@@ -57,12 +57,18 @@ class PemKeySocketFactoryTest {
     @ParameterizedTest
     @ValueSource(strings = {"verify-ca", "VERIFY-FULL"})
     void aServerOfAnotherCaIsRejected(String mode) throws Exception {
-        TestCertificates.Issued impostor = TestCertificates.in(directory.resolve("other")).issue("db", "IP:127.0.0.1");
+        TestCertificates.Issued impostor =
+                TestCertificates.in(directory.resolve("other")).issue("db", "IP:127.0.0.1");
         TlsFiles files = new TlsFiles(
-                Optional.empty(), Optional.of(impostor.certificate()), Optional.of(impostor.key()), Optional.empty(), false);
+                Optional.empty(),
+                Optional.of(impostor.certificate()),
+                Optional.of(impostor.key()),
+                Optional.empty(),
+                false);
         connection.setProperty("sslmode", mode);
         InetAddress loopback = InetAddress.getLoopbackAddress();
-        try (ServerSocket server = ReloadingTls.readOnce(files).getServerSocketFactory().createServerSocket(0, 1, loopback);
+        try (ServerSocket server =
+                        ReloadingTls.readOnce(files).getServerSocketFactory().createServerSocket(0, 1, loopback);
                 Socket socket = new PemKeySocketFactory(connection).createSocket(loopback, server.getLocalPort())) {
             FutureTask<Integer> answer = new FutureTask<>(() -> {
                 try (Socket accepted = server.accept()) {

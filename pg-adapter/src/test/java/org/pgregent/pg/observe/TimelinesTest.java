@@ -2,9 +2,14 @@ package org.pgregent.pg.observe;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskView.Divergence;
@@ -27,6 +32,16 @@ class TimelinesTest {
                 .containsExactly(
                         new HistoryLine(new Timeline(1), Lsn.parse("0/3000060"), "no recovery target specified"),
                         new HistoryLine(new Timeline(2), Lsn.parse("0/4000000"), "before 2026-01-01"));
+    }
+
+    @Test
+    void readsARestorePointThatIsNotInUtf8(@TempDir Path dataDir) throws IOException {
+        Path file = Files.createDirectory(dataDir.resolve("pg_wal")).resolve("00000002.history");
+        Files.writeString(file, "1\t0/3000060\tat restore point \"café\"\n", StandardCharsets.ISO_8859_1);
+
+        assertThat(Timelines.read(dataDir, new Timeline(2)))
+                .extracting(HistoryLine::switchPoint)
+                .containsExactly(Lsn.parse("0/3000060"));
     }
 
     @Test

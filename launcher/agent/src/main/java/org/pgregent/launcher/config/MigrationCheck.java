@@ -27,7 +27,12 @@ public final class MigrationCheck {
     MigrationCheck(Document file, ProviderCatalog catalog) {
         this.file = file;
         try {
-            shortestTtl = LauncherConfig.parse(file, catalog).regent().minimumTtl();
+            LauncherConfig config = LauncherConfig.parse(file, catalog);
+            shortestTtl = config.regent().minimumTtl();
+            StateDirectory.creationProblem(
+                            config.postgres().directories().stateDir(),
+                            config.postgres().dataDir())
+                    .ifPresent(obstacles::add);
         } catch (ConfigException e) {
             obstacles.addAll(e.problems());
         }

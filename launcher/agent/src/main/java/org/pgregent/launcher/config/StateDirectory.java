@@ -5,6 +5,8 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFileAttributes;
+import java.nio.file.attribute.PosixFilePermission;
 import java.util.Optional;
 
 /** Locates and checks the state directory, which holds the state that must survive a restart of the agent. */
@@ -41,6 +43,26 @@ public final class StateDirectory {
                     .anyMatch(line -> line.split(" ", 3)[1].equals(name));
         } catch (IOException unreadable) {
             return false;
+        }
+    }
+
+    /** Checks whether the owner of the data directory can create the state directory, for a check that root runs. */
+    static Optional<String> creationProblem(Path stateDir, Path dataDir) {
+        try {
+            PosixFileAttributes data = Files.readAttributes(dataDir, PosixFileAttributes.class);
+            PosixFileAttributes parent =
+                    Files.readAttributes(stateDir.resolve("..").normalize(), PosixFileAttributes.class);
+            boolean possible = Files.exists(stateDir)
+                    || parent.owner().equals(data.owner())
+                    || parent.group().equals(data.group())
+                            && parent.permissions().contains(PosixFilePermission.GROUP_WRITE)
+                    || parent.permissions().contains(PosixFilePermission.OTHERS_WRITE);
+            return possible
+                    ? Optional.empty()
+                    : Optional.of("regent.state_dir '%s' cannot be created by %s: run install -d -m 700 -o %2$s %1$s"
+                            .formatted(stateDir, data.owner().getName()));
+        } catch (IOException notOnThisHost) {
+            return Optional.empty();
         }
     }
 

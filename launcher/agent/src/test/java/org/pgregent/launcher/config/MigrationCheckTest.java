@@ -2,9 +2,12 @@ package org.pgregent.launcher.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.launcher.config.schema.ConfigException;
@@ -38,6 +41,23 @@ class MigrationCheckTest {
                 Map.of("events", Map.of("database", "d", "plugin", "pgoutput"))));
         assertThat(check.obstacles()).map(MigrationCheckTest::key).containsExactly("citus.group", "watchdog.device");
         assertThat(check.hints()).isEmpty();
+    }
+
+    @Test
+    void theOwnerOfTheDataDirectoryMustBeAbleToCreateTheStateDirectory(@TempDir Path data) throws Exception {
+        if (Files.getOwner(data).getName().equals("root")) {
+            Files.setAttribute(data, "unix:uid", 65534);
+        }
+        Map<String, Object> postgresql = Map.of("data_dir", data.toString());
+
+        assertThat(check(Map.of("postgresql", postgresql, "regent", Map.of("state_dir", "/usr/state")))
+                        .obstacles())
+                .singleElement()
+                .asString()
+                .endsWith("install -d -m 700 -o " + Files.getOwner(data).getName() + " /usr/state");
+        assertThat(check(Map.of("postgresql", postgresql, "regent", Map.of("state_dir", "/tmp/state")))
+                        .obstacles())
+                .isEmpty();
     }
 
     @ParameterizedTest
