@@ -5,6 +5,7 @@ import java.time.Duration;
 import org.eclipse.jetty.http.UriCompliance;
 import org.eclipse.jetty.server.HttpConfiguration;
 import org.eclipse.jetty.server.NetworkConnectionLimit;
+import org.eclipse.jetty.server.SecureRequestCustomizer;
 import org.eclipse.jetty.server.Server;
 import org.eclipse.jetty.server.ServerConnector;
 import org.eclipse.jetty.server.SslConnectionFactory;
@@ -42,6 +43,9 @@ final class RestListener {
         http.setRequestHeaderSize(HEADERS_MAX);
         // Accept paths such as //leader, which clients produce by concatenating a base URL and a path.
         http.setUriCompliance(UriCompliance.DEFAULT.with("slashes", UriCompliance.Violation.AMBIGUOUS_EMPTY_SEGMENT));
+        // Jetty's default answers 400 unless the certificate has the name in the Host header, but load balancers and other
+        // members often connect by IP address.
+        http.addCustomizer(new SecureRequestCustomizer(false));
         TolerantHttp plain = new TolerantHttp(http);
         connector = config.tls().isPresent()
                 ? new ServerConnector(

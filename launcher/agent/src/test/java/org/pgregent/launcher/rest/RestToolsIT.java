@@ -114,6 +114,16 @@ class RestToolsIT {
     }
 
     @Test
+    void aHealthCheckMayUseAnAddressThatTheCertificateLacks() throws Exception {
+        Issued named = ca.issue("server", "DNS:db.example.com");
+        certificate = named.certificate();
+        key = named.key();
+        start(ClientCertificates.OPTIONAL, Optional.empty(), List.of());
+
+        assertThat(curl("/health", "--insecure")).endsWith(" 200");
+    }
+
+    @Test
     void aChangeNeedsACertificateAndThenAPassword() throws Exception {
         start(ClientCertificates.OPTIONAL, Optional.of("admin:geheim"), List.of());
 
