@@ -26,7 +26,9 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PgConfig.Authentication;
 import org.pgregent.pg.config.PgConfig.Bootstrap;
+import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.CustomBootstrap;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
@@ -113,7 +115,10 @@ class CustomBootstrapIT {
 
     @Test
     void theBootstrapRulesAreAppendedAfterACustomCommand() throws Exception {
-        Path make = script("make", program("initdb") + " -D \"$dir\" -U postgres -N -A trust > /dev/null");
+        // Like the backup of a node with a separate config_dir, this data directory has only the agent's copy of the rules.
+        Path make = script(
+                "make",
+                program("initdb") + " -D \"$dir\" -U postgres -N -A trust > /dev/null; mv \"$dir\"/pg_hba.conf{,.backup}");
         CustomBootstrap custom = new CustomBootstrap("own", make.toString(), Map.of(), true, false, Map.of());
         List<String> rules = List.of("host replication replicator 192.0.2.0/24 scram-sha-256");
         try (PgFixture a = node("a", new Bootstrap(List.of(), rules, Optional.of(custom), Optional.empty()))) {
@@ -131,6 +136,22 @@ class CustomBootstrapIT {
 
             assertThat(a.query("SELECT string_agg(left(rolpassword, 5), ' ') FROM pg_authid WHERE rolcanlogin"))
                     .isEqualTo("SCRAM SCRAM SCRAM");
+        }
+    }
+
+    @Test
+    void aRejectedPasswordIsNotPartOfTheError() throws Exception {
+        Map<String, String> parameters =
+                Map.of("password_encryption", "scram-sha-256", "shared_preload_libraries", "passwordcheck");
+        Credentials weak = new Credentials("postgres", Optional.of("s3cret"), Map.of());
+        PgConfig config = PgFixture.withBootstrap(
+                PgFixture.config(tempDir.resolve("a"), "a", FreePorts.take(), new Authentication(weak, weak, weak)),
+                new Bootstrap(List.of("no-sync"), List.of(), Optional.empty(), Optional.of("/bin/true")));
+        try (PgFixture a = new PgFixture(config)) {
+            assertThatThrownBy(() ->
+                            a.postgres.initialize(new PostgresSettings(new TreeMap<>(parameters), Map.of(), List.of()), LONG))
+                    .hasMessageContaining("password is too short")
+                    .hasMessageNotContaining("s3cret");
         }
     }
 

@@ -6,7 +6,6 @@ import java.nio.file.Path;
 import java.sql.SQLException;
 import java.util.Optional;
 import java.util.Properties;
-import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.postgresql.jdbc.SslMode;
@@ -25,20 +24,23 @@ public final class PemKeySocketFactory extends WrappedFactory {
 
     public PemKeySocketFactory(Properties connection) throws IOException, SQLException {
         boolean verify = SslMode.of(connection).verifyCertificate();
-        TlsFiles files = new TlsFiles(
+        factory = ReloadingTls.readOnce(files(connection, verify)).getSocketFactory();
+    }
+
+    private static TlsFiles files(Properties connection, boolean verify) {
+        return new TlsFiles(
                 Optional.of(file(connection, "sslrootcert", "root.crt")).filter(any -> verify),
                 Optional.of(certificate(connection)),
-                Optional.of(key(connection)),
-                password(connection),
+                Optional.of(file(connection, "sslkey", "postgresql.key")),
+                Optional.ofNullable(connection.getProperty("sslpassword")),
                 verify);
-        factory = ReloadingTls.readOnce(files).getSocketFactory();
     }
 
     /** Leaves other keys to pgjdbc, which knows binary formats, and reads no file unless the server asks for a certificate. */
     static void useIfPossible(Properties connection) {
         try {
             if (Files.exists(certificate(connection))) {
-                PemFile.read(key(connection)).privateKey(password(connection));
+                ReloadingTls.readOnce(files(connection, false));
                 connection.setProperty("sslfactory", PemKeySocketFactory.class.getName());
             }
         } catch (IOException e) {
@@ -48,14 +50,6 @@ public final class PemKeySocketFactory extends WrappedFactory {
 
     private static Path certificate(Properties connection) {
         return file(connection, "sslcert", "postgresql.crt");
-    }
-
-    private static Path key(Properties connection) {
-        return file(connection, "sslkey", "postgresql.key");
-    }
-
-    private static Optional<String> password(Properties connection) {
-        return Optional.ofNullable(connection.getProperty("sslpassword"));
     }
 
     private static Path file(Properties connection, String key, String libpqDefault) {

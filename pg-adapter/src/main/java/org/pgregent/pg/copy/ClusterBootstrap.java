@@ -98,12 +98,16 @@ public final class ClusterBootstrap {
         if (config.bootstrap().pgHba().isEmpty() || !config.pgHba().isEmpty()) {
             return;
         }
+        // A backup may have the rules only in pg_hba.conf.backup.
+        files.backups().restoreMissing();
         Path inConfigDir = config.directories().configDir().resolve("pg_hba.conf");
         Path file = Files.exists(inConfigDir) ? inConfigDir : config.dataDir().resolve("pg_hba.conf");
         String rules = "\n" + String.join("\n", config.bootstrap().pgHba()) + "\n";
         try {
             if (Files.notExists(file)) {
                 AtomicFiles.write(file, rules, AtomicFiles.modeIn(config.dataDir()));
+            } else if (!Files.isWritable(file)) {
+                LOG.warn("Ignoring bootstrap.pg_hba, because {} is not writable", file);
             } else if (!new String(Files.readAllBytes(file), StandardCharsets.UTF_8).contains(rules)) {
                 Files.writeString(file, rules, StandardOpenOption.APPEND);
             }

@@ -96,6 +96,7 @@ public final class Users {
                 "--log_statement=none",
                 "--log_min_duration_statement=-1",
                 "--log_min_error_statement=panic",
+                "--log_error_verbosity=terse",
                 "--exit_on_error=on",
                 // Even in single-user mode, a commit would wait for synchronous_standby_names.
                 "--synchronous_commit=local",
