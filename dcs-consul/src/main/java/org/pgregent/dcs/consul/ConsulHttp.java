@@ -6,6 +6,7 @@ import com.ecwid.consul.v1.ConsulRawClient;
 import com.ecwid.consul.v1.OperationException;
 import com.google.gson.JsonParseException;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.URI;
 import java.net.URLEncoder;
 import java.net.http.HttpClient;
@@ -38,6 +39,7 @@ import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 
 /**
@@ -72,10 +74,8 @@ final class ConsulHttp implements AutoCloseable {
     /** Runs a consul-api call over the JDK's HTTP client and converts its failures to {@link DcsException}. */
     <T> T call(ClientCall<T> request, DcsDeadline deadline) throws DcsException {
         HttpClientAdapter adapter = new HttpClientAdapter(deadline);
-        String host =
-                settings.address().getScheme() + "://" + settings.address().getHost();
-        ConsulClient client = new ConsulClient(
-                new ConsulRawClient(adapter, host, settings.address().getPort(), ""));
+        // The adapter takes only the path and the query from the library's URLs.
+        ConsulClient client = new ConsulClient(new ConsulRawClient(adapter));
         try {
             return request.execute(client);
         } catch (TransportException e) {
@@ -124,7 +124,7 @@ final class ConsulHttp implements AutoCloseable {
         if (deadline.isOver()) {
             throw new DcsUnavailableException("the timeout expired before the request was sent to Consul");
         }
-        HttpRequest.Builder request = HttpRequest.newBuilder(uri).method(method, body);
+        HttpRequest.Builder request = HttpRequest.newBuilder(uri.getHost() == null ? withAddress(uri, deadline) : uri).method(method, body);
         settings.token().ifPresent(token -> request.header("X-Consul-Token", token));
         CompletableFuture<HttpResponse<String>> sent =
                 http.sendAsync(request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));
@@ -151,6 +151,25 @@ final class ConsulHttp implements AutoCloseable {
         } finally {
             pendingRequests.remove(call);
             sent.cancel(true);
+        }
+    }
+
+    /** Replaces a host name that the JDK's HTTP client rejects, such as consul_1, with its address. */
+    private static URI withAddress(URI uri, DcsDeadline deadline) throws DcsException {
+        HostPort named = HostPort.parse(uri.getRawAuthority(), -1);
+        try {
+            InetAddress found = CompletableFuture.supplyAsync(named::resolve)
+                    .get(deadline.leftNanos(), TimeUnit.NANOSECONDS)
+                    .getAddress();
+            if (found == null) {
+                throw new DcsUnavailableException("the host name of Consul, " + named.host() + ", cannot be resolved");
+            }
+            HostPort address = new HostPort(found.getHostAddress(), named.port());
+            return URI.create(uri.toString().replaceFirst("//[^/]+", "//" + address));
+        } catch (ExecutionException | TimeoutException e) {
+            throw new DcsUnavailableException("the DNS lookup of " + named.host() + " did not finish in time", e);
+        } catch (InterruptedException e) {
+            throw DcsDeadline.interrupted(e, "Consul");
         }
     }
 

@@ -73,9 +73,8 @@ record ConsulSettings(
             boolean bare = given.getUserInfo() == null
                     && (given.getPath() == null || given.getPath().matches("/?"))
                     && given.getQuery() == null;
-            if (scheme.matches("https?") && given.getHost() != null && bare) {
-                return URI.create(
-                        scheme + "://" + given.getHost() + ":" + (given.getPort() < 0 ? port(in) : given.getPort()));
+            if (scheme.matches("https?") && hasHost(given) && bare) {
+                return URI.create(scheme + "://" + HostPort.parse(given.getRawAuthority(), port(in)));
             }
         } catch (IllegalArgumentException notAUrl) {
             // Both messages omit the URL because it might contain a password.
@@ -97,13 +96,18 @@ record ConsulSettings(
             Optional<URI> address = HostPort.parseLenient(host, -1)
                     .or(() -> HostPort.parseLenient(host, port(in)))
                     .map(server -> URI.create(scheme + "://" + server));
-            if (address.isPresent() && address.get().getHost() != null) {
+            if (address.isPresent() && hasHost(address.get())) {
                 return address.get();
             }
         } catch (IllegalArgumentException ignored) {
             // The host is not valid in a URI; the throw below reports that as a configuration error.
         }
         throw in.refused("host", "is '" + host + "'", "use the form host:port, with a port from 1 to 65535");
+    }
+
+    /** {@link URI#getHost} is null for a name with an underscore, which Docker Compose generates. */
+    private static boolean hasHost(URI uri) {
+        return uri.getHost() != null || uri.getRawAuthority() != null && uri.getRawAuthority().matches("[\\w.-]+(:\\d+)?");
     }
 
     private static int port(SettingsReader in) {

@@ -25,15 +25,20 @@ record Endpoint(String host, int port, boolean tls) {
     }
 
     static Endpoint of(URI uri) {
-        if (uri.getHost() == null || uri.getScheme() == null) {
+        if (uri.getRawAuthority() == null || uri.getScheme() == null) {
             throw new IllegalArgumentException("the URL has no scheme or no host");
         }
-        String host = uri.getHost().replaceAll("^\\[|\\]$", "");
         boolean tls = uri.getScheme().equals("https");
         if (!tls && !uri.getScheme().equals("http")) {
             throw new IllegalArgumentException("the URL must begin with http:// or https://");
         }
-        return new Endpoint(host, uri.getPort() < 0 ? DEFAULT_PORT : uri.getPort(), tls);
+        String authority = uri.getRawAuthority();
+        return parse(uri.getHost() == null ? authority : authority.replaceFirst(".*@", ""), DEFAULT_PORT, tls);
+    }
+
+    /** Whether gRPC and the JDK's HTTP client reject the host name. Docker Compose generates such names, like etcd_1. */
+    boolean needsAddress() {
+        return host.contains("_");
     }
 
     String authority() {

@@ -52,7 +52,29 @@ final class Endpoints {
         if (configured.isEmpty()) {
             awaitLookup(deadline);
         }
-        return Stream.concat(configured.stream(), members.stream()).distinct().toList();
+        List<Endpoint> all = Stream.concat(configured.stream(), members.stream()).distinct().toList();
+        for (Endpoint server : all) {
+            if (server.needsAddress() && !lastAddresses.containsKey(server.host())) {
+                awaitAddress(server.host(), deadline);
+            }
+        }
+        return all;
+    }
+
+    /** Waits for the lookup that is running, or for the first one. Each connection attempt starts another. */
+    private void awaitAddress(String name, DcsDeadline deadline) throws DcsException {
+        CompletableFuture<?> lookup;
+        synchronized (this) {
+            lookup = nameLookups.computeIfAbsent(name, this::rememberAddress);
+        }
+        try {
+            // Leave most of the time for the request, which may go to another server.
+            lookup.get(deadline.leftNanos() / 4, TimeUnit.NANOSECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            LOG.debug("The address of etcd server {} is not known yet", name, e);
+        } catch (InterruptedException e) {
+            throw DcsDeadline.interrupted(e, "etcd");
+        }
     }
 
     /** Stores the client URLs that the etcd members advertise, if they use the configured protocol. */
@@ -70,7 +92,7 @@ final class Endpoints {
 
     /**
      * Returns the server's last known IP address if the previous DNS lookup failed or hangs, so that reconnecting works
-     * during a DNS outage. Otherwise returns {@code server}. Starts the next lookup in the background.
+     * during a DNS outage, or if gRPC rejects its name. Otherwise returns {@code server}. Starts the next lookup in the background.
      */
     synchronized Endpoint withDnsFallback(Endpoint server) {
         String name = server.host();
@@ -81,7 +103,7 @@ final class Endpoints {
         }
         // Resolve the other servers in advance, in case they are first needed during a DNS outage.
         configured.forEach(other -> nameLookups.computeIfAbsent(other.host(), this::rememberAddress));
-        return finished && !previous.isCompletedExceptionally()
+        return finished && !previous.isCompletedExceptionally() && !server.needsAddress()
                 ? server
                 : new Endpoint(lastAddresses.getOrDefault(name, name), server.port(), server.tls());
     }

@@ -61,6 +61,9 @@ final class HttpPages {
 
     private Page fetch(Endpoint server, String path, Duration timeout)
             throws IOException, InterruptedException, DcsRefusedException {
+        if (server.needsAddress()) {
+            throw new IOException("the JDK's HTTP client rejects the host name " + server.host());
+        }
         HttpClient.Builder builder = HttpClient.newBuilder()
                 .version(HttpClient.Version.HTTP_1_1)
                 .executor(executor)

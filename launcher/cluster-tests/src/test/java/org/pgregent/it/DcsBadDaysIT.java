@@ -2,6 +2,7 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -13,6 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.consul.ConsulServer;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -100,14 +102,39 @@ class DcsBadDaysIT {
         }
     }
 
+    /** Docker Compose generates such names. Java's URI class, and with it gRPC and the HTTP client, rejects them. */
     @Test
-    void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
-        Path hostsFile = Files.writeString(directory.resolve("hosts"), "127.0.0.1 localhost dcs.test\n");
-        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
-        // Make the agent's JVM resolve host names only from this file, without caching.
-        DemoNode.Host host = new DemoNode.Host(
+    void theHostNameOfTheDcsHasAnUnderscore(@TempDir Path directory) throws Exception {
+        List<DemoNode.Host> host = List.of(resolving("dcs_1", directory.resolve("hosts")));
+        try (EtcdServer etcd = EtcdServer.start();
+                ConsulServer consul = ConsulServer.start(directory.resolve("consul"), ConsulServer.Options.plain(1))) {
+            Map<String, String> addresses = Map.of(
+                    "etcd3", etcd.hosts().get(0), "consul", consul.section(0).get("host").toString());
+            for (String section : addresses.keySet()) {
+                String url = "http://" + addresses.get(section).replace("127.0.0.1", "dcs_1");
+                try (ClusterHarness harness = ClusterHarness.create("underscore-" + section, host, DEFAULTS)
+                        .withDcs(section, Map.of("url", url))
+                        .started()) {
+                    harness.execute(harness.leader(), "CREATE TABLE t ()");
+                    assertThat(harness.logOf(harness.leader())).doesNotContain("ERROR");
+                }
+            }
+        }
+    }
+
+    /** Returns a host whose agent resolves names only from the given file, without caching. */
+    private static DemoNode.Host resolving(String name, Path hostsFile) throws IOException {
+        Files.writeString(hostsFile, "127.0.0.1 localhost " + name + "\n");
+        Files.setPosixFilePermissions(hostsFile.getParent(), PosixFilePermissions.fromString("rwxr-xr-x"));
+        return new DemoNode.Host(
                 "127.0.0.1",
                 List.of("env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0 -Djdk.net.hosts.file=" + hostsFile));
+    }
+
+    @Test
+    void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
+        Path hostsFile = directory.resolve("hosts");
+        DemoNode.Host host = resolving("dcs.test", hostsFile);
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = ClusterHarness.create("no-dns", List.of(host), DEFAULTS)
                         // Set use_proxies so that the agent keeps using the host name. Otherwise it would learn etcd's
