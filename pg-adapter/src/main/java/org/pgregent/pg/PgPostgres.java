@@ -214,6 +214,11 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         server.markReconfigured();
     }
 
+    /** Throws if a server is running that this process cannot supervise. */
+    public void requireNoHiddenPostmaster() throws PostgresException {
+        process.requireNoHiddenPostmaster();
+    }
+
     public boolean listensOnConfiguredAddress() {
         return connections.listensAsConfigured();
     }

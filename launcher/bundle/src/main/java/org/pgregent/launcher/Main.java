@@ -206,7 +206,7 @@ public final class Main implements Callable<Integer> {
         }
         Jvm.setDefaults();
         ScramKeyCache.install();
-        RestRequests.allowHostHeader();
+        RestRequests.configureJvm();
         ProgramLog log = ProgramLog.start();
         try {
             int code = execute(arguments);

@@ -95,6 +95,26 @@ class GuardBadDaysIT {
         }
     }
 
+    /** The agent would take this server to be stopped, and leave it writable while another node is promoted. */
+    @Test
+    void postgresWasStartedWithAnotherGroup() throws Exception {
+        try (ClusterHarness harness = cluster("other-group", 1).started()) {
+            DemoNode node = harness.leader();
+            harness.terminate(node);
+            String start = "setpriv --reuid postgres --regid users --clear-groups %s/pg_ctl start -s -D %s -l %s/manual.log"
+                    .formatted(TestedPostgres.binDir(), node.dataDir(), node.directory());
+            ClusterHarness.run("sh", "-c", "cd / && " + start);
+            String started = harness.awaitValue(node, OperationsIT.START_TIME_QUERY);
+
+            harness.start(node);
+
+            harness.awaitInLog(node, "runs with the group users", "Group=users");
+            assertThat(harness.cluster().agent(node).orElseThrow().waitFor()).isEqualTo(1);
+            assertThat(harness.awaitValue(node, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+            assertThat(node.dataDir().resolve("postmaster.pid")).exists();
+        }
+    }
+
     @Test
     void theDcsIsAwayAndTheShutdownCheckpointIsSlow(@TempDir Path directory) throws Exception {
         Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));

@@ -2,6 +2,7 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +13,8 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
@@ -56,6 +59,45 @@ class MixedClusterIT {
             harness.start(one);
             harness.awaitAllStreaming();
             assertThat(ctl.run("list", "-f", "tsv").lines()).hasSize(3);
+        }
+    }
+
+    /**
+     * The primary must understand Patroni's response to its failsafe request, which ends with a TLS alert. It must also
+     * answer a client that uses a name with an underscore, as Patroni does in Docker Compose.
+     */
+    @Test
+    void failsafeModeWorksOverTls() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("mixed-tls", 2, new LocalCluster.Timers(20, 1, 3))
+                        .withDynamic("failsafe_mode", true)
+                        .withDcs("etcd3", etcd.section())) {
+            DemoNode primary = harness.nodes().get(0);
+            DemoNode standby = harness.nodes().get(1);
+            TestCertificates.Issued issued = TestCertificates.in(harness.cluster().directory().resolve("tls"))
+                    .issue("db", "DNS:db.example.com");
+            Files.setOwner(issued.key(), Files.getOwner(primary.directory()));
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "restapi")
+                            .putAll(Map.of("certfile", issued.certificate().toString(), "keyfile", issued.key().toString()));
+                    return config;
+                });
+            }
+            harness.start(primary);
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            try (PatroniAgent patroni = PatroniAgent.start(harness, standby)) {
+                harness.awaitValue(patroni.node(), "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'");
+                harness.awaitInLog(primary, "writing the /failsafe key with the members [n1, n2]");
+                String resolve = "pg_1:%d:127.0.0.1".formatted(primary.restPort());
+                ClusterHarness.run("curl", "-fsSk", "--noproxy", "*", "--resolve", resolve, "https://pg_1:" + primary.restPort() + "/primary");
+
+                etcd.killAll();
+
+                TimeUnit.SECONDS.sleep(25);
+                harness.execute(primary, "CREATE TABLE t ()");
+                assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+            }
         }
     }
 

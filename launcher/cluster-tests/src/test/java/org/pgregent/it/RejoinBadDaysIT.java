@@ -148,6 +148,23 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
     }
 
     @Test
+    void thePasswordFileIsInADirectoryThatIsNotWritable() throws Exception {
+        try (ClusterHarness harness = cluster("provided-pgpass", 2, Map.of("use_pg_rewind", true))) {
+            Path etc = Files.createDirectory(harness.cluster().directory().resolve("etc"));
+            for (DemoNode node : harness.nodes()) {
+                Path file = Files.setOwner(Files.createFile(etc.resolve(node.name())), Files.getOwner(node.directory()));
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "postgresql").put("pgpass", file.toString());
+                    return config;
+                });
+            }
+            run("chmod", "555", etc.toString());
+
+            assertThatADivergedPrimaryRejoins(harness.started());
+        }
+    }
+
+    @Test
     void pgWaldumpIsNotInstalled() throws Exception {
         try (ClusterHarness harness = cluster("no-waldump", 2, Map.of("use_pg_rewind", true))) {
             Path bin = Files.createDirectory(harness.cluster().directory().resolve("bin"));

@@ -91,7 +91,13 @@ public final class PgPass {
     private static void write(Path file, String content) throws PostgresException {
         try {
             Files.createDirectories(file.toAbsolutePath().getParent());
-            AtomicFiles.write(file, content, AtomicFiles.PRIVATE_FILE);
+            if (Files.isRegularFile(file) && !Files.isWritable(file.toAbsolutePath().getParent())) {
+                // An administrator has provided the file, for example in /etc/patroni, where it cannot be replaced.
+                Files.setPosixFilePermissions(file, AtomicFiles.PRIVATE_FILE);
+                Files.writeString(file, content);
+            } else {
+                AtomicFiles.write(file, content, AtomicFiles.PRIVATE_FILE);
+            }
         } catch (IOException e) {
             throw new PostgresException("cannot write the password file " + file + ": " + DataDirectory.reason(e), e);
         }

@@ -121,6 +121,10 @@ public final class PgProcess implements AutoCloseable {
         return alive;
     }
 
+    public void requireNoHiddenPostmaster() throws PostgresException {
+        processes.requireNoHiddenPostmaster();
+    }
+
     public void requireStopped(String purpose) throws PostgresException {
         if (isAnyAlive()) {
             throw new PostgresException(
@@ -199,6 +203,7 @@ public final class PgProcess implements AutoCloseable {
      * PostgreSQL mistakes a zombie, or another process that has reused the pid, for the old postmaster.
      */
     public void cleanUpDeadPostmaster(Deadline deadline) throws PostgresException, InterruptedException {
+        requireNoHiddenPostmaster();
         if (!killOrphans()) {
             throw new PostgresException("a postmaster is already running in " + dataDir);
         }

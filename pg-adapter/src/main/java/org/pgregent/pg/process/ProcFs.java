@@ -10,6 +10,7 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFileAttributes;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -132,6 +133,24 @@ public final class ProcFs {
             return Files.isSameFile(PROC.resolve(pid + "/cwd"), directory);
         } catch (IOException goneOrForeign) {
             return false;
+        }
+    }
+
+    /**
+     * Returns the group of a process that has this process's user but cannot be inspected. Linux reveals the working
+     * directory only to processes that have the same group too.
+     */
+    static Optional<String> groupIfHidden(long pid) {
+        Path process = PROC.resolve(Long.toString(pid));
+        try {
+            PosixFileAttributes owner = Files.readAttributes(process, PosixFileAttributes.class);
+            PosixFileAttributes own = Files.readAttributes(PROC.resolve("self"), PosixFileAttributes.class);
+            boolean hidden = owner.owner().equals(own.owner())
+                    && !owner.group().equals(own.group())
+                    && !Files.exists(process.resolve("cwd"));
+            return hidden ? Optional.of(owner.group().getName()) : Optional.empty();
+        } catch (IOException gone) {
+            return Optional.empty();
         }
     }
 

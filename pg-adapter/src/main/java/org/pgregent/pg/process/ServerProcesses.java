@@ -11,6 +11,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -82,6 +83,19 @@ public final class ServerProcesses {
 
     boolean isOurs(ProcFs.Stat stat) {
         return names.contains(stat.name()) && ProcFs.hasWorkingDirectory(stat.pid(), dataDir);
+    }
+
+    /** Throws if postmaster.pid names a server that neither the agent nor the guard could recognize, and so fence. */
+    void requireNoHiddenPostmaster() throws PostgresException {
+        long pid = pidInFile(dataDir).orElse(0);
+        Optional<String> group = ProcFs.stat(pid)
+                .filter(stat -> stat.isAlive() && names.contains(stat.name()))
+                .flatMap(stat -> ProcFs.groupIfHidden(pid));
+        if (group.isPresent()) {
+            throw new PostgresException(
+                    "PostgreSQL (pid %d) runs with the group %s, and an agent with another group cannot supervise it. Start the agent with that group (Group=%2$s in its systemd unit), or stop PostgreSQL first"
+                            .formatted(pid, group.get()));
+        }
     }
 
     /** Returns the pid in the first line of postmaster.pid, without the minus sign that single-user mode writes. */

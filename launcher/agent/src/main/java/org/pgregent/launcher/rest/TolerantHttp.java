@@ -43,12 +43,14 @@ final class TolerantHttp extends HttpConnectionFactory {
         return configure(connection, connector, endPoint);
     }
 
-    /** Replaces an empty Host header with "localhost". */
+    /** Replaces an empty Host header with "localhost", and makes the path absolute. */
     private record NamedHost(HttpParser.RequestHandler next) implements HttpParser.RequestHandler {
 
         @Override
         public void startRequest(String method, String uri, HttpVersion version) {
-            next.startRequest(method, uri, version);
+            // With the widely copied "option httpchk OPTIONS/master", HAProxy sends that word as the path.
+            boolean relative = !uri.startsWith("/") && !uri.equals("*") && !uri.contains("://");
+            next.startRequest(method, relative ? "/" + uri : uri, version);
         }
 
         @Override

@@ -114,6 +114,11 @@ public final class Node implements NodeLifecycle {
         try (PgPostgres postgres = injector.getInstance(PgPostgres.class);
                 GuardProcess guard = injector.getInstance(GuardProcess.class)) {
             LOG.debug("Created the PostgreSQL adapter {} and the guard client {}", postgres, guard);
+            try {
+                postgres.requireNoHiddenPostmaster();
+            } catch (PostgresException e) {
+                throw new ConfigException(e.getMessage());
+            }
             postgres.cleanUpAfterPreviousAgent();
             try {
                 if (onListening.isPresent()) {

@@ -109,6 +109,11 @@ class TransportTest {
         assertThat(raw("OPTIONS /health HTTP/1.0\r\n\r\n")).startsWith("HTTP/1.1 200 ");
     }
 
+    @Test
+    void aHealthCheckMayLackTheLeadingSlash() throws IOException {
+        assertThat(raw("OPTIONS OPTIONS/health HTTP/1.0\r\n\r\n")).startsWith("HTTP/1.1 200 ");
+    }
+
     /**
      * A request without a Host header must be accepted, because load balancers send only the headers that the operator
      * has configured.

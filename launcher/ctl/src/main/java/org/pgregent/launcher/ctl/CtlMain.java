@@ -121,7 +121,7 @@ public final class CtlMain {
     }
 
     public static void main(String[] arguments) {
-        RestRequests.allowHostHeader();
+        RestRequests.configureJvm();
         int code = run(arguments);
         System.out.flush();
         ClientConfig.deleteTemporaryFiles();

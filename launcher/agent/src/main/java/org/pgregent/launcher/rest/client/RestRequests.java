@@ -14,9 +14,13 @@ public final class RestRequests {
 
     private RestRequests() {}
 
-    /** Allows {@link #to} to set the Host header. A main program must call this before its first HTTP request. */
-    public static void allowHostHeader() {
+    /** Sets the system properties that members need. A main program must call this before it uses HTTP or TLS. */
+    public static void configureJvm() {
         System.setProperty("jdk.httpclient.allowRestrictedHeaders", "host");
+        // Patroni ends a response with TLS's close_notify and waits for the client's, which Java 17 would never send.
+        System.getProperties().putIfAbsent("jdk.tls.acknowledgeCloseNotify", "true");
+        // Java aborts the handshake if the name that a client indicates has an underscore. There is only one certificate anyway.
+        System.getProperties().putIfAbsent("jdk.tls.server.disableExtensions", "server_name");
     }
 
     /** Returns whether {@link #to} needs a DNS lookup for this URL and may therefore block. */
