@@ -18,7 +18,7 @@ class ChildEnvironmentTest {
     @Test
     void programsDoNotInheritTheAgentsVariables() {
         ChildEnvironment.clean(environment);
-        assertThat(environment).containsOnlyKeys("PATH", "PG_MALLOC_ARENA_MAX");
+        assertThat(environment).containsOnlyKeys("PATH", "KUBERNETES_SERVICE_HOST", "PG_MALLOC_ARENA_MAX");
     }
 
     @Test
