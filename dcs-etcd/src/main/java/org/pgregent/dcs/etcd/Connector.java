@@ -38,7 +38,6 @@ final class Connector {
     private @Nullable Endpoint nextServer;
     private Optional<EtcdSettings.Login> login;
     private long tlsCheckedNanos = System.nanoTime();
-    private String rejectedTlsFingerprint = "";
     private boolean closed;
     private volatile Runnable afterChange = () -> {};
 
@@ -152,26 +151,17 @@ final class Connector {
         return login.isPresent();
     }
 
-    /** Reconnects if the TLS files have changed. Keeps the old connection if the new files cannot be loaded. */
-    private void reloadTls() {
+    /** Reconnects if the TLS files have changed. */
+    private void reloadTls() throws DcsRefusedException {
         if (current == null || !current.server().tls() || System.nanoTime() - tlsCheckedNanos < TLS_CHECK_NANOS) {
             return;
         }
         tlsCheckedNanos = System.nanoTime();
-        String state = settings.tls().fingerprint();
-        if (state.equals(current.tlsFingerprint()) || state.equals(rejectedTlsFingerprint)) {
-            return;
-        }
-        try {
-            Connection next = open(current.server());
+        if (!settings.tls().fingerprint().equals(current.tlsFingerprint())) {
             LOG.info("The TLS files in section {} have changed; reconnecting to etcd", settings.section());
+            Connection next = open(current.server());
             current.retire();
             current = next;
-        } catch (DcsRefusedException e) {
-            LOG.warn(
-                    "The etcd TLS files have changed but cannot be loaded; keeping the previous ones: {}",
-                    e.getMessage());
-            rejectedTlsFingerprint = state;
         }
     }
 

@@ -107,6 +107,9 @@ final class Failures {
                     where
                             + " has a certificate that has expired or is not yet valid; renew it, or correct the system clock");
         }
+        if (all.contains("keyusage does not allow")) {
+            return refusedTls(ssl, where + " has a certificate whose keyUsage lacks digitalSignature; reissue it");
+        }
         if (find(ssl, CertificateException.class) != null || all.contains("pkix path")) {
             return refusedTls(
                     ssl,

@@ -17,7 +17,28 @@ import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
 /** The TLS files of the etcd client. They may be replaced at run time when a certificate is renewed. */
-record Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<Path> key) {
+final class Tls {
+
+    private final String section;
+    private final Optional<Path> cacert;
+    private final Optional<Path> cert;
+    private final Optional<Path> key;
+    private Optional<ReloadingTls> loaded = Optional.empty();
+
+    Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<Path> key) {
+        this.section = section;
+        this.cacert = cacert;
+        this.cert = cert;
+        this.key = key;
+    }
+
+    Optional<Path> cacert() {
+        return cacert;
+    }
+
+    Optional<Path> cert() {
+        return cert;
+    }
 
     boolean hasFiles() {
         return cacert.isPresent() || cert.isPresent() || key.isPresent();
@@ -42,9 +63,13 @@ record Tls(String section, Optional<Path> cacert, Optional<Path> cert, Optional<
         }
     }
 
-    ReloadingTls read() throws DcsRefusedException {
+    /** All connections share one instance, which keeps the last valid files, so that a failed renewal prevents no reconnect. */
+    synchronized ReloadingTls read() throws DcsRefusedException {
         try {
-            return ReloadingTls.of(new TlsFiles(cacert, cert, key, Optional.empty(), true));
+            if (loaded.isEmpty()) {
+                loaded = Optional.of(ReloadingTls.of(new TlsFiles(cacert, cert, key, Optional.empty(), true)));
+            }
+            return loaded.get();
         } catch (IOException e) {
             throw new DcsRefusedException(
                     section + ".cacert, " + section + ".cert or " + section + ".key cannot be used: " + e.getMessage()

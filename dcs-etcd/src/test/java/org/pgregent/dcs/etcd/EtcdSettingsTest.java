@@ -57,7 +57,7 @@ class EtcdSettingsTest {
         assertThat(settings.login()).isEmpty();
         assertThat(settings.srv()).isEmpty();
         assertThat(settings.discoversMembers()).isTrue();
-        assertThat(settings.tls()).isEqualTo(new Tls("etcd3", Optional.empty(), Optional.empty(), Optional.empty()));
+        assertThat(settings.tls().hasFiles()).isFalse();
     }
 
     @Test

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.testkit.TcpProxy;
@@ -203,6 +204,16 @@ class TlsIT {
                 dcs.readAll("/tls", CALL);
                 Thread.sleep(50);
             }
+            server.kill(0);
+            assertThatThrownBy(() -> dcs.readAll("/tls", CALL)).isInstanceOf(DcsUnavailableException.class);
+            server.start(0);
+            EtcdTestSupport.eventually("a reconnect with the previous certificate", () -> {
+                try {
+                    return !dcs.readAll("/tls", CALL).entries().isEmpty();
+                } catch (DcsUnavailableException notYet) {
+                    return false;
+                }
+            });
             copy(untrustedCa.issue("agent", "DNS:agent"), cert, key);
             EtcdTestSupport.eventually("the untrusted certificate is rejected", () -> {
                 try {

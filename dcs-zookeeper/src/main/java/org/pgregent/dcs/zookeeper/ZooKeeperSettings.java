@@ -139,12 +139,15 @@ public record ZooKeeperSettings(
         return path;
     }
 
-    private static Map<String, byte[]> authData(SettingsReader in) {
+    private static Map<String, byte[]> authData(SettingsReader in) throws DcsRefusedException {
         Map<String, byte[]> auth = new LinkedHashMap<>();
         in.mapping("auth_data", "use the format scheme: credential, such as digest: user:password")
                 .orElse(Map.of())
                 .forEach((scheme, credential) -> auth.put(
                         String.valueOf(scheme), String.valueOf(credential).getBytes(StandardCharsets.UTF_8)));
+        if (auth.containsKey("sasl")) {
+            throw in.refused("auth_data", "has the scheme sasl, which is not supported", "use digest or a client certificate");
+        }
         return auth;
     }
 

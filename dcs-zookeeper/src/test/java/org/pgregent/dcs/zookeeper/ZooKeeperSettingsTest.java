@@ -130,6 +130,7 @@ class ZooKeeperSettingsTest {
         assertRefused(with(EXTERNAL, "set_acls", Map.of("a", List.of("EAT"))), "zookeeper.set_acls", "EAT");
         assertRefused(with(EXTERNAL, "set_acls", Map.of()), "zookeeper.set_acls");
         assertRefused(with(EXTERNAL, "auth_data", "x"), "zookeeper.auth_data");
+        assertRefused(with(EXTERNAL, "auth_data", Map.of("sasl", "me:secret")), "zookeeper.auth_data", "sasl");
         assertRefused(with(EXTERNAL, "tick_time", "soon"), "zookeeper.tick_time");
         assertRefused(with(EXTERNAL, "tick_time", 1), "zookeeper.tick_time");
     }

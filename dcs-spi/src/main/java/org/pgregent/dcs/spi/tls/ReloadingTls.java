@@ -38,6 +38,7 @@ public final class ReloadingTls {
             new ReloadingTrustManager(() -> current().trust());
     private Map<Path, Stamp> seen;
     private Loaded loaded;
+    private boolean failed;
     private volatile boolean reloads = true;
 
     private ReloadingTls(TlsFiles files) throws IOException, GeneralSecurityException {
@@ -82,14 +83,18 @@ public final class ReloadingTls {
 
     private synchronized Loaded current() {
         Map<Path, Stamp> now = stamps();
-        if (reloads && !now.equals(seen)) {
+        boolean changed = !now.equals(seen);
+        // Try again after a failure, because correcting a file's owner or mode does not change its stamp.
+        if (reloads && (changed || failed)) {
             seen = now;
+            failed = true;
             try {
                 loaded = load();
+                failed = false;
                 LOG.log(System.Logger.Level.INFO, "Reloaded the TLS files {0} because they changed", now.keySet());
             } catch (IOException | GeneralSecurityException e) {
                 LOG.log(
-                        System.Logger.Level.WARNING,
+                        changed ? System.Logger.Level.WARNING : System.Logger.Level.DEBUG,
                         "Could not reload the changed TLS files; the previous certificates stay in use: {0}",
                         e.getMessage());
             }
