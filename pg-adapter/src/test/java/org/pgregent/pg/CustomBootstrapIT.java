@@ -115,10 +115,12 @@ class CustomBootstrapIT {
 
     @Test
     void theBootstrapRulesAreAppendedAfterACustomCommand() throws Exception {
-        // Like the backup of a node with a separate config_dir, this data directory has only the agent's copy of the rules.
+        // Like the backup of a node with a separate config_dir, this data directory has only the agent's copy of the
+        // rules.
         Path make = script(
                 "make",
-                program("initdb") + " -D \"$dir\" -U postgres -N -A trust > /dev/null; mv \"$dir\"/pg_hba.conf{,.backup}");
+                program("initdb")
+                        + " -D \"$dir\" -U postgres -N -A trust > /dev/null; mv \"$dir\"/pg_hba.conf{,.backup}");
         CustomBootstrap custom = new CustomBootstrap("own", make.toString(), Map.of(), true, false, Map.of());
         List<String> rules = List.of("host replication replicator 192.0.2.0/24 scram-sha-256");
         try (PgFixture a = node("a", new Bootstrap(List.of(), rules, Optional.of(custom), Optional.empty()))) {
@@ -148,8 +150,8 @@ class CustomBootstrapIT {
                 PgFixture.config(tempDir.resolve("a"), "a", FreePorts.take(), new Authentication(weak, weak, weak)),
                 new Bootstrap(List.of("no-sync"), List.of(), Optional.empty(), Optional.of("/bin/true")));
         try (PgFixture a = new PgFixture(config)) {
-            assertThatThrownBy(() ->
-                            a.postgres.initialize(new PostgresSettings(new TreeMap<>(parameters), Map.of(), List.of()), LONG))
+            assertThatThrownBy(() -> a.postgres.initialize(
+                            new PostgresSettings(new TreeMap<>(parameters), Map.of(), List.of()), LONG))
                     .hasMessageContaining("password is too short")
                     .hasMessageNotContaining("s3cret");
         }

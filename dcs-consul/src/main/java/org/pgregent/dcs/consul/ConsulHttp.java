@@ -124,7 +124,8 @@ final class ConsulHttp implements AutoCloseable {
         if (deadline.isOver()) {
             throw new DcsUnavailableException("the timeout expired before the request was sent to Consul");
         }
-        HttpRequest.Builder request = HttpRequest.newBuilder(uri.getHost() == null ? withAddress(uri, deadline) : uri).method(method, body);
+        HttpRequest.Builder request = HttpRequest.newBuilder(uri.getHost() == null ? withAddress(uri, deadline) : uri)
+                .method(method, body);
         settings.token().ifPresent(token -> request.header("X-Consul-Token", token));
         CompletableFuture<HttpResponse<String>> sent =
                 http.sendAsync(request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));

@@ -107,7 +107,8 @@ record ConsulSettings(
 
     /** {@link URI#getHost} is null for a name with an underscore, which Docker Compose generates. */
     private static boolean hasHost(URI uri) {
-        return uri.getHost() != null || uri.getRawAuthority() != null && uri.getRawAuthority().matches("[\\w.-]+(:\\d+)?");
+        return uri.getHost() != null
+                || uri.getRawAuthority() != null && uri.getRawAuthority().matches("[\\w.-]+(:\\d+)?");
     }
 
     private static int port(SettingsReader in) {

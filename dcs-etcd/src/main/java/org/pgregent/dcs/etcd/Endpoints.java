@@ -52,7 +52,8 @@ final class Endpoints {
         if (configured.isEmpty()) {
             awaitLookup(deadline);
         }
-        List<Endpoint> all = Stream.concat(configured.stream(), members.stream()).distinct().toList();
+        List<Endpoint> all =
+                Stream.concat(configured.stream(), members.stream()).distinct().toList();
         for (Endpoint server : all) {
             if (server.needsAddress() && !lastAddresses.containsKey(server.host())) {
                 awaitAddress(server.host(), deadline);
@@ -91,8 +92,9 @@ final class Endpoints {
     }
 
     /**
-     * Returns the server's last known IP address if the previous DNS lookup failed or hangs, so that reconnecting works
-     * during a DNS outage, or if gRPC rejects its name. Otherwise returns {@code server}. Starts the next lookup in the background.
+     * Returns the server's last known IP address if gRPC rejects its name, or if the previous DNS lookup failed or hangs,
+     * so that reconnecting works during a DNS outage. Otherwise returns {@code server}. Starts the next lookup in the
+     * background.
      */
     synchronized Endpoint withDnsFallback(Endpoint server) {
         String name = server.host();

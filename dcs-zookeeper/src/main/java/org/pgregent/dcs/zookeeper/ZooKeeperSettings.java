@@ -146,7 +146,8 @@ public record ZooKeeperSettings(
                 .forEach((scheme, credential) -> auth.put(
                         String.valueOf(scheme), String.valueOf(credential).getBytes(StandardCharsets.UTF_8)));
         if (auth.containsKey("sasl")) {
-            throw in.refused("auth_data", "has the scheme sasl, which is not supported", "use digest or a client certificate");
+            throw in.refused(
+                    "auth_data", "has the scheme sasl, which is not supported", "use digest or a client certificate");
         }
         return auth;
     }

@@ -109,7 +109,10 @@ class DcsBadDaysIT {
         try (EtcdServer etcd = EtcdServer.start();
                 ConsulServer consul = ConsulServer.start(directory.resolve("consul"), ConsulServer.Options.plain(1))) {
             Map<String, String> addresses = Map.of(
-                    "etcd3", etcd.hosts().get(0), "consul", consul.section(0).get("host").toString());
+                    "etcd3",
+                    etcd.hosts().get(0),
+                    "consul",
+                    consul.section(0).get("host").toString());
             for (String section : addresses.keySet()) {
                 String url = "http://" + addresses.get(section).replace("127.0.0.1", "dcs_1");
                 try (ClusterHarness harness = ClusterHarness.create("underscore-" + section, host, DEFAULTS)

@@ -101,8 +101,9 @@ class GuardBadDaysIT {
         try (ClusterHarness harness = cluster("other-group", 1).started()) {
             DemoNode node = harness.leader();
             harness.terminate(node);
-            String start = "setpriv --reuid postgres --regid users --clear-groups %s/pg_ctl start -s -D %s -l %s/manual.log"
-                    .formatted(TestedPostgres.binDir(), node.dataDir(), node.directory());
+            String start =
+                    "setpriv --reuid postgres --regid users --clear-groups %s/pg_ctl start -s -D %s -l %s/manual.log"
+                            .formatted(TestedPostgres.binDir(), node.dataDir(), node.directory());
             ClusterHarness.run("sh", "-c", "cd / && " + start);
             String started = harness.awaitValue(node, OperationsIT.START_TIME_QUERY);
 

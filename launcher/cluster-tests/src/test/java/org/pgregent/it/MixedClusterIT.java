@@ -74,13 +74,18 @@ class MixedClusterIT {
                         .withDcs("etcd3", etcd.section())) {
             DemoNode primary = harness.nodes().get(0);
             DemoNode standby = harness.nodes().get(1);
-            TestCertificates.Issued issued = TestCertificates.in(harness.cluster().directory().resolve("tls"))
+            TestCertificates.Issued issued = TestCertificates.in(
+                            harness.cluster().directory().resolve("tls"))
                     .issue("db", "DNS:db.example.com");
             Files.setOwner(issued.key(), Files.getOwner(primary.directory()));
             for (DemoNode node : harness.nodes()) {
                 harness.edit(node, config -> {
                     ClusterHarness.section(config, "restapi")
-                            .putAll(Map.of("certfile", issued.certificate().toString(), "keyfile", issued.key().toString()));
+                            .putAll(Map.of(
+                                    "certfile",
+                                    issued.certificate().toString(),
+                                    "keyfile",
+                                    issued.key().toString()));
                     return config;
                 });
             }
@@ -90,13 +95,21 @@ class MixedClusterIT {
                 harness.awaitValue(patroni.node(), "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'");
                 harness.awaitInLog(primary, "writing the /failsafe key with the members [n1, n2]");
                 String resolve = "pg_1:%d:127.0.0.1".formatted(primary.restPort());
-                ClusterHarness.run("curl", "-fsSk", "--noproxy", "*", "--resolve", resolve, "https://pg_1:" + primary.restPort() + "/primary");
+                ClusterHarness.run(
+                        "curl",
+                        "-fsSk",
+                        "--noproxy",
+                        "*",
+                        "--resolve",
+                        resolve,
+                        "https://pg_1:" + primary.restPort() + "/primary");
 
                 etcd.killAll();
 
                 TimeUnit.SECONDS.sleep(25);
                 harness.execute(primary, "CREATE TABLE t ()");
-                assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+                assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                        .isEqualTo(started);
             }
         }
     }

@@ -152,7 +152,8 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
         try (ClusterHarness harness = cluster("provided-pgpass", 2, Map.of("use_pg_rewind", true))) {
             Path etc = Files.createDirectory(harness.cluster().directory().resolve("etc"));
             for (DemoNode node : harness.nodes()) {
-                Path file = Files.setOwner(Files.createFile(etc.resolve(node.name())), Files.getOwner(node.directory()));
+                Path file =
+                        Files.setOwner(Files.createFile(etc.resolve(node.name())), Files.getOwner(node.directory()));
                 harness.edit(node, config -> {
                     ClusterHarness.section(config, "postgresql").put("pgpass", file.toString());
                     return config;

@@ -320,8 +320,7 @@ final class PgBouncer implements AutoCloseable {
         int needed = config.target().isPresent() ? TEST_LOGINS_IN_A_ROW : 1;
         if (config.target().isPresent() && plan.hasSuccessor()) {
             // Wait for the promotion first. An earlier login through HAProxy would reach the stopped primary, and hang
-            // for
-            // a second until HAProxy retries.
+            // for a second until HAProxy retries.
             testLogin(plan, Optional.empty()).ifPresent(why -> LOG.debug("Cannot wait for the promotion: {}", why));
         }
         for (int inARow = 0; inARow < needed; ) {

@@ -91,7 +91,8 @@ public final class PgPass {
     private static void write(Path file, String content) throws PostgresException {
         try {
             Files.createDirectories(file.toAbsolutePath().getParent());
-            if (Files.isRegularFile(file) && !Files.isWritable(file.toAbsolutePath().getParent())) {
+            if (Files.isRegularFile(file)
+                    && !Files.isWritable(file.toAbsolutePath().getParent())) {
                 // An administrator has provided the file, for example in /etc/patroni, where it cannot be replaced.
                 Files.setPosixFilePermissions(file, AtomicFiles.PRIVATE_FILE);
                 Files.writeString(file, content);

@@ -43,8 +43,8 @@ final class RestListener {
         http.setRequestHeaderSize(HEADERS_MAX);
         // Accept paths such as //leader, which clients produce by concatenating a base URL and a path.
         http.setUriCompliance(UriCompliance.DEFAULT.with("slashes", UriCompliance.Violation.AMBIGUOUS_EMPTY_SEGMENT));
-        // Jetty's default answers 400 unless the certificate has the name in the Host header, but load balancers and other
-        // members often connect by IP address.
+        // Jetty's default answers 400 unless the certificate has the name in the Host header, but load balancers and
+        // other members often connect by IP address.
         http.addCustomizer(new SecureRequestCustomizer(false));
         TolerantHttp plain = new TolerantHttp(http);
         connector = config.tls().isPresent()

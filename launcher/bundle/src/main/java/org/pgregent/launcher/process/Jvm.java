@@ -60,7 +60,7 @@ public final class Jvm {
         private final ZoneId local;
 
         UtcForPgjdbc(ZoneId local) {
-            // PostgreSQL's POSIX notation. With "UTC", Java would convert every time zone of that name to the local one.
+            // This is POSIX notation. With "UTC", Java would convert every time zone of that name to the local one.
             super(0, "UTC0");
             this.local = local;
         }

@@ -19,7 +19,8 @@ public final class RestRequests {
         System.setProperty("jdk.httpclient.allowRestrictedHeaders", "host");
         // Patroni ends a response with TLS's close_notify and waits for the client's, which Java 17 would never send.
         System.getProperties().putIfAbsent("jdk.tls.acknowledgeCloseNotify", "true");
-        // Java aborts the handshake if the name that a client indicates has an underscore. There is only one certificate anyway.
+        // Java aborts the handshake if the name that a client indicates has an underscore. There is only one
+        // certificate anyway.
         System.getProperties().putIfAbsent("jdk.tls.server.disableExtensions", "server_name");
     }
 
