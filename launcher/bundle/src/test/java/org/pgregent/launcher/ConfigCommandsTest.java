@@ -85,7 +85,8 @@ class ConfigCommandsTest {
 
     private Path writeValidConfig(int restPort, int postgresPort) throws IOException {
         Path bin = Files.createDirectories(directory.resolve("bin"));
-        for (String program : List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind")) {
+        for (String program :
+                List.of("initdb", "postgres", "pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind", "pg_waldump")) {
             Files.writeString(bin.resolve(program), "#!/bin/sh\necho \"$0 (PostgreSQL) 15.4 (Debian)\"\n");
             Files.setPosixFilePermissions(bin.resolve(program), PosixFilePermissions.fromString("rwx------"));
         }
@@ -176,6 +177,14 @@ class ConfigCommandsTest {
         assertThat(stderr())
                 .contains(
                         "postgresql.bin_dir '' does not contain 'pg_rewind_nobody_has' in '$PATH': install the program");
+    }
+
+    @Test
+    void mentionsAMissingPgWaldumpButAcceptsTheConfiguration() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
+        Files.delete(directory.resolve("bin/pg_waldump"));
+        assertThat(commands(file, Map.of()).validate(true, false)).isZero();
+        assertThat(stderr()).contains("does not contain 'pg_waldump'").hasLineCount(1);
     }
 
     @Test
