@@ -115,8 +115,7 @@ class CustomBootstrapIT {
 
     @Test
     void theBootstrapRulesAreAppendedAfterACustomCommand() throws Exception {
-        // Like the backup of a node with a separate config_dir, this data directory has only the agent's copy of the
-        // rules.
+        // As in the backup of a node with a separate config_dir, only the agent's copy of the rules exists.
         Path make = script(
                 "make",
                 program("initdb")

@@ -99,8 +99,7 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
                     Statement reading = report.createStatement();
                     Connection batch = harness.login(old);
                     Statement writing = batch.createStatement()) {
-                // The lock delays replay, and so keeps this standby on the old timeline until its agent has compared
-                // it.
+                // The lock delays replay, so this standby stays on the old timeline until its agent compares it.
                 reading.execute("BEGIN; LOCK t IN ACCESS SHARE MODE");
                 harness.execute(old, "TRUNCATE t");
                 // Only the WAL writer may flush, and the background writer's next record would complete this one.
