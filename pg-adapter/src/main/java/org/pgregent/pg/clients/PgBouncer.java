@@ -318,13 +318,8 @@ final class PgBouncer implements AutoCloseable {
     private boolean awaitLeader(PoolerPlan plan) throws InterruptedException {
         long began = System.nanoTime();
         int needed = config.target().isPresent() ? TEST_LOGINS_IN_A_ROW : 1;
-        if (config.target().isPresent() && plan.hasSuccessor()) {
-            // Wait for the promotion first. An earlier login through HAProxy would reach the stopped primary, and hang
-            // for a second until HAProxy retries.
-            testLogin(plan, Optional.empty()).ifPresent(why -> LOG.debug("Cannot wait for the promotion: {}", why));
-        }
         for (int inARow = 0; inARow < needed; ) {
-            Optional<String> failure = testLogin(plan, config.target());
+            Optional<String> failure = testLogin(plan);
             inARow = failure.isEmpty() ? inARow + 1 : 0;
             // The wait for a successor needs no limit of its own, because the plan changes when the drain expires.
             if (failure.isPresent() && !plan.hasSuccessor() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
@@ -339,13 +334,14 @@ final class PgBouncer implements AutoCloseable {
         return true;
     }
 
-    private Optional<String> testLogin(PoolerPlan plan, Optional<PoolerConfig.Server> balancer) {
+    private Optional<String> testLogin(PoolerPlan plan) {
         Upstream leader = plan.leader().orElseThrow();
-        Upstream at = balancer.map(PoolerConfig.Server::address)
+        Upstream at = config.target()
+                .map(PoolerConfig.Server::address)
                 .map(target -> new Upstream(leader.name(), target.host(), target.port(), leader.database()))
                 .orElse(leader);
         Optional<PoolerConfig.Server> ownLogin =
-                balancer.filter(target -> target.options().containsKey("user"));
+                config.target().filter(target -> target.options().containsKey("user"));
         Deadline deadline = Deadline.in(LOGIN_TIMEOUT);
         try (Connection connection = ownLogin.isPresent()
                         ? connections.to(ownLogin.get(), false, deadline)
@@ -357,7 +353,7 @@ final class PgBouncer implements AutoCloseable {
             while (!writable
                     && plan.hasSuccessor()
                     && !plan.standbyCluster()
-                    && balancer.isEmpty()
+                    && config.target().isEmpty()
                     && isCurrent(Optional.of(plan))) {
                 LockSupport.parkNanos(PROMOTION_POLL.toNanos());
                 writable = isWritable(statement);
@@ -378,7 +374,7 @@ final class PgBouncer implements AutoCloseable {
     Optional<String> problem() {
         return fileProblem().or(this::consoleProblem).or(() -> wanted().filter(
                         plan -> plan.leader().isPresent() && !plan.hasSuccessor())
-                .flatMap(plan -> testLogin(plan, config.target()))
+                .flatMap(this::testLogin)
                 .map(why -> "the test login for pooler " + config.console() + " fails: " + why));
     }
 

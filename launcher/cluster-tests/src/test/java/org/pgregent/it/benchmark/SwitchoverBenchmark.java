@@ -22,13 +22,11 @@ final class SwitchoverBenchmark {
                     Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
                 measure("`databases_file`", mode, harness, pooler);
             }
-            for (int checkMillis : List.of(100, 500)) {
-                try (ClusterHarness harness =
-                                SyncSteps.inMode(ClusterHarness.create("switchovers", 3, DEFAULT_TIMERS), mode);
-                        Haproxy haproxy = Haproxy.inFrontOf(harness, checkMillis);
-                        Pooler pooler = Pooler.before(haproxy, harness)) {
-                    measure("`target` (HAProxy, `inter %dms`)".formatted(checkMillis), mode, harness, pooler);
-                }
+            try (ClusterHarness harness =
+                            SyncSteps.inMode(ClusterHarness.create("switchovers", 3, DEFAULT_TIMERS), mode);
+                    Haproxy haproxy = Haproxy.inFrontOf(harness);
+                    Pooler pooler = Pooler.before(haproxy, harness)) {
+                measure("`target` (HAProxy)", mode, harness, pooler);
             }
         }
     }
