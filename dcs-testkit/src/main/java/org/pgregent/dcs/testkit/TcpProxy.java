@@ -7,8 +7,10 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -43,6 +45,7 @@ public final class TcpProxy implements AutoCloseable {
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
     private final Set<Link> silent = ConcurrentHashMap.newKeySet();
     private final Object gate = new Object();
+    private volatile Optional<String> silencer = Optional.empty();
     private boolean holding;
     private boolean closed;
     private Duration delay = Duration.ZERO;
@@ -72,6 +75,7 @@ public final class TcpProxy implements AutoCloseable {
     public void restore() throws IOException {
         synchronized (gate) {
             holding = false;
+            silencer = Optional.empty();
             delay = Duration.ZERO;
             gate.notifyAll();
             if (reservation != null) {
@@ -121,6 +125,11 @@ public final class TcpProxy implements AutoCloseable {
      */
     public void silenceOpenConnections() {
         silent.addAll(links);
+    }
+
+    /** Discards all further data on each connection that carries this text, until {@link #restore}. */
+    public void silenceAt(String text) {
+        silencer = Optional.of(text);
     }
 
     /** Delays all data by this time in each direction. */
@@ -187,11 +196,13 @@ public final class TcpProxy implements AutoCloseable {
         try {
             for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
                 byte[] data = Arrays.copyOf(buffer, n);
-                sender.execute(delayed(link, () -> out.write(data, 0, silent.contains(link) ? 0 : data.length)));
+                silencer.filter(text -> new String(data, StandardCharsets.ISO_8859_1).contains(text))
+                        .ifPresent(text -> silent.add(link));
+                sender.execute(delayed(link, () -> out.write(data)));
             }
             sender.execute(delayed(link, to::shutdownOutput));
         } catch (IOException oneSideIsGone) {
-            sender.execute(() -> end(link));
+            sender.execute(silent.contains(link) ? () -> {} : () -> end(link));
         } finally {
             sender.shutdown();
         }
@@ -206,7 +217,9 @@ public final class TcpProxy implements AutoCloseable {
         return () -> {
             try {
                 waitAtGate(arrived);
-                delivery.run();
+                if (!silent.contains(link)) {
+                    delivery.run();
+                }
             } catch (IOException oneSideIsGone) {
                 end(link);
             }
