@@ -29,7 +29,7 @@ data:
             - host all all all scram-sha-256
             - host replication replicator all scram-sha-256
     postgresql:
-      listen: 0.0.0.0:5432
+      listen: '*:5432'
       data_dir: /var/lib/postgresql/data # below the mount point, so that the state directory is on the volume, too
       pgpass: /tmp/pgpass
       use_unix_socket: true

@@ -14,6 +14,9 @@ public record HostPort(String host, int port) {
 
     private static final Set<String> WILDCARDS = Set.of("", "*", "0.0.0.0", "::");
 
+    /** Kubernetes manifests build {@code $(POD_IP):5432}, which has no brackets on an IPv6 network. */
+    private static final String IPV6_WITH_PORT = "\\[.*]:.*|(.*::.*|([^:]+:){7}[^:]+):\\d+";
+
     /**
      * Parses {@code host}, {@code host:port}, {@code [address]} or {@code [address]:port}. The last colon outside
      * brackets always introduces the port, so {@code ::1:2181} is port 2181 of {@code ::1}.
@@ -31,8 +34,8 @@ public record HostPort(String host, int port) {
     }
 
     /**
-     * Parses like {@link #parse}, except that the host may be empty, as in {@code :8008}, and that a text with several
-     * colons and no brackets, such as {@code ::1}, is an IPv6 address without a port.
+     * Parses like {@link #parse}, except that the host may be empty, as in {@code :8008}, and that an IPv6 address
+     * without brackets, such as {@code ::1}, has no port if no complete address precedes its last colon.
      *
      * @param defaultPort used if the text has no port; a negative value makes the port mandatory
      * @return empty if the port is not a number from 1 to 65535
@@ -41,7 +44,7 @@ public record HostPort(String host, int port) {
         String trimmed = text.trim();
         int colon = trimmed.lastIndexOf(':');
         boolean portless =
-                colon < trimmed.lastIndexOf(']') || (!trimmed.startsWith("[") && trimmed.indexOf(':') != colon);
+                colon < trimmed.lastIndexOf(']') || (trimmed.indexOf(':') != colon && !trimmed.matches(IPV6_WITH_PORT));
         try {
             return Optional.of(split(trimmed, portless ? -1 : colon, defaultPort));
         } catch (IllegalArgumentException invalidPort) {

@@ -27,9 +27,16 @@ class HostPortTest {
     }
 
     @Test
-    void theParsersDifferInEmptyHostsAndIpv6WithoutBrackets() {
-        assertThat(HostPort.parse("::1:7", 5)).isEqualTo(new HostPort("::1", 7));
-        assertThat(HostPort.parseLenient("::1:7", 5)).contains(new HostPort("::1:7", 5));
+    void theLastColonOfAnIpv6AddressWithoutBracketsIntroducesThePort() {
+        for (String host : List.of("::", "::1", "fd00:10:244::7", "1:2:3:4:5:6:7:8")) {
+            assertThat(HostPort.parse(host + ":7", 5)).isEqualTo(new HostPort(host, 7));
+            assertThat(HostPort.parseLenient(host + ":7", 5)).contains(new HostPort(host, 7));
+            assertThat(HostPort.parseLenient(host, 5)).contains(new HostPort(host, 5));
+        }
+    }
+
+    @Test
+    void onlyTheLenientParserAcceptsAnEmptyHost() {
         assertThatIllegalArgumentException().isThrownBy(() -> HostPort.parse(":7", 5));
         assertThat(HostPort.parseLenient(":7", 5).orElseThrow().isWildcard()).isTrue();
     }
