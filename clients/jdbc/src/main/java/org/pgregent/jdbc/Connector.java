@@ -56,6 +56,11 @@ final class Connector {
         return PGProperty.READ_ONLY.getBoolean(properties);
     }
 
+    /** Returns whether the driver implements the read-only flag by changing default_transaction_read_only. */
+    boolean setsReadOnlyParameter() {
+        return "always".equals(PGProperty.READ_ONLY_MODE.getOrDefault(properties));
+    }
+
     /** Returns whether a server has rejected a connection for a reason that no failover would change. */
     static boolean isRejection(SQLException e) {
         String state = String.valueOf(e.getSQLState());

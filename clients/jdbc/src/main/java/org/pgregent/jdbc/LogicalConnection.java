@@ -92,7 +92,7 @@ final class LogicalConnection {
     static Connection open(Router router, Duration loginTimeout, Duration maxWait) throws SQLException {
         LogicalConnection connection = new LogicalConnection(router, maxWait);
         connection.networkTimeout = router.connector.networkTimeoutMillis();
-        connection.readOnly = router.connector.readOnly();
+        connection.recordReadOnly(router.connector.readOnly());
         connection.acquire(Effect.NONE, loginTimeout);
         router.add(connection);
         return connection.proxy;
@@ -147,7 +147,7 @@ final class LogicalConnection {
             }
             case "setReadOnly" -> {
                 ifConnected(call);
-                readOnly = (Boolean) call.first();
+                recordReadOnly((Boolean) call.first());
                 yield null;
             }
             case "setNetworkTimeout" -> {
@@ -425,6 +425,13 @@ final class LogicalConnection {
         }
     }
 
+    private void recordReadOnly(boolean value) {
+        readOnly = value;
+        if (value && router.connector.setsReadOnlyParameter()) {
+            state.ignore("default_transaction_read_only");
+        }
+    }
+
     private void readState(Session current) {
         try {
             current.locked = state.read(current.connection);
@@ -482,7 +489,7 @@ final class LogicalConnection {
         if (current == null || current.isClosed()) {
             return;
         }
-        if (router.isLost(current.address)) {
+        if (router.isLost(current.address) || router.hasRestarted(current)) {
             executor.execute(current::abort);
         } else if (!lock.isLocked() && needsMaintenance(current)) {
             executor.execute(() -> {

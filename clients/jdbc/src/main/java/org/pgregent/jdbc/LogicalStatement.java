@@ -145,7 +145,8 @@ final class LogicalStatement {
             return date.clone();
         } else if (value instanceof Calendar calendar) {
             return calendar.clone();
-        } else if (value instanceof PGobject object) {
+        } else if (value instanceof PGobject object && from.startsWith("org.postgresql.")) {
+            // The copy is shallow, so it could share an array with an instance of another subclass.
             try {
                 return object.clone();
             } catch (CloneNotSupportedException notCopyable) {

@@ -38,7 +38,8 @@ final class Router {
     private static final String PROBE = """
             select pg_is_in_recovery(),
                    case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_lsn()), 8) end,
-                   case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - '0/0'
+                   case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - '0/0',
+                   extract(epoch from pg_postmaster_start_time())
             """;
 
     final Connector connector;
@@ -111,6 +112,12 @@ final class Router {
     /** Returns whether connections to this server must be aborted, even within a transaction. */
     boolean isLost(String address) {
         return closed || (standbys ? servers.isLostStandby(address) : servers.isLostPrimary(address));
+    }
+
+    /** After a reset of the server's machine, nothing closes a socket that is waiting for a response. */
+    boolean hasRestarted(Session session) {
+        Probe probe = servers.probes().get(session.address);
+        return probe != null && probe.serverStart() > session.serverStart;
     }
 
     /** Returns a counter of broken connections. When it changes, idle connections may be broken too. */
@@ -326,7 +333,7 @@ final class Router {
                     reportFailure();
                     return probe();
                 }
-                return new Probe(Role.DOWN, 0, 0, 0, start, e);
+                return new Probe(Role.DOWN, 0, 0, 0, 0, start, e);
             }
         }
 
@@ -347,6 +354,7 @@ final class Router {
                         Long.parseLong(row.getString(2), 16),
                         lsn,
                         complete ? Math.max(0, before.newestLsn() - lsn) : Long.MAX_VALUE,
+                        row.getDouble(4),
                         start,
                         null);
             }

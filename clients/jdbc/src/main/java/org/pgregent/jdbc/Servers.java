@@ -30,6 +30,7 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
      * @param timeline the timeline of a primary
      * @param lsn the write position of a primary, or the replay position of a standby
      * @param lag the lag of a standby in bytes; {@link Long#MAX_VALUE} if it is not yet known
+     * @param serverStart when the postmaster started, in seconds since 1970
      * @param startNanos the value of {@link System#nanoTime} before the probe
      */
     record Probe(
@@ -37,6 +38,7 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
             long timeline,
             long lsn,
             long lag,
+            double serverStart,
             long startNanos,
             @Nullable SQLException failure) {}
 

@@ -25,6 +25,9 @@ final class Session {
     /** Whether the session was left open in a drain, so the server has probably terminated it. */
     volatile boolean kept;
 
+    /** When the postmaster started, in seconds since 1970. {@link #isStandby} reads it. */
+    volatile double serverStart = Double.MAX_VALUE;
+
     /** The value of {@link Router#failures} when the session was last known to work. */
     int checkedAt;
 
@@ -44,8 +47,11 @@ final class Session {
     }
 
     boolean isStandby() throws SQLException {
-        try (ResultSet row = connection.execSQLQuery("select pg_catalog.pg_is_in_recovery()")) {
-            return row.next() && row.getBoolean(1);
+        try (ResultSet row = connection.execSQLQuery(
+                "select pg_catalog.pg_is_in_recovery(), extract(epoch from pg_catalog.pg_postmaster_start_time())")) {
+            row.next();
+            serverStart = row.getDouble(2);
+            return row.getBoolean(1);
         }
     }
 

@@ -35,7 +35,8 @@ final class SessionState {
             """;
 
     private final Set<String> customSettings = new TreeSet<>();
-    private Map<String, String> settings = Map.of();
+    private final Set<String> ignored = new TreeSet<>();
+    private Map<String, String> settings = new LinkedHashMap<>();
     private Set<String> immovable = Set.of();
     private boolean unknownSetting;
     private boolean stale;
@@ -45,6 +46,11 @@ final class SessionState {
         stale |= sql.mayChangeSession();
         unknownSetting |= sql.setsUnknownSetting();
         customSettings.addAll(sql.customSettings());
+    }
+
+    /** Excludes a parameter that the driver sets by itself, also in a new session. */
+    void ignore(String name) {
+        ignored.add(name);
     }
 
     void markStale() {
@@ -97,6 +103,7 @@ final class SessionState {
      * too if the user may do so, because the next {@link #read} would otherwise miss it.
      */
     void restore(Connection connection) throws SQLException {
+        settings.keySet().removeAll(ignored);
         if (settings.isEmpty()) {
             return;
         }

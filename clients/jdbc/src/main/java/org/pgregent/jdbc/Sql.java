@@ -28,11 +28,14 @@ record Sql(
     /** A command begins at the start of the text, or after a semicolon or a comment. */
     private static final String START = "(?:^|;|\\*/|--[^\\n\\r]*+)\\s*+";
 
-    private static final Pattern COMMIT = Pattern.compile(START + "(?:commit|end|prepare\\s+transaction)\\b");
+    /** A command that follows a rollback in the same text runs in an implicit transaction, which commits. */
+    private static final Pattern COMMIT = Pattern.compile(
+            START + "(?:(?:commit|end|prepare\\s+transaction)\\b|(?:rollback|abort)\\b[^;]*+;[\\s;]*+\\S)");
+
     private static final Pattern ROLLBACK =
             Pattern.compile("\\s*(?:rollback|abort)(?:\\s+(?:work|transaction))?[\\s;]*");
     private static final Pattern SESSION_COMMAND = Pattern.compile(START
-            + "(?:set\\b(?!\\s+(?:local|transaction|constraints)\\b)"
+            + "(?:set\\b(?!\\s+(?:local|transaction|constraints)\\b(?!\\.))"
             + "|(?:reset|discard|listen|unlisten|declare|close|prepare|deallocate|drop|do)\\b)"
             + "|(?:create|replace|into|local|global)\\s+temp(?:orary)?\\b|pg_temp\\b|advisory_(?:un)?lock");
     private static final Pattern SET_CUSTOM =
@@ -40,7 +43,7 @@ record Sql(
 
     /** Matches a call of set_config, unless its last argument restricts it to the transaction. */
     private static final Pattern SET_CONFIG = Pattern.compile(
-            "set_config\\s*\\((?!(?:[^(),]++|\\([^()]*+\\)|,(?!\\s*true\\s*\\)))*+,)\\s*(?:'([\\w.$]+)'(?:::text)?\\s*,)?");
+            "set_config\"?\\s*\\((?!(?:[^(),]++|\\([^()]*+\\)|,(?!\\s*true\\s*\\)))*+,)\\s*(?:'([\\w.$]+)'(?:::text)?\\s*,)?");
 
     static Sql of(String sql) {
         String text = sql.toLowerCase(Locale.ROOT);

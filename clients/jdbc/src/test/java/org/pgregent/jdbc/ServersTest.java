@@ -11,14 +11,14 @@ import org.pgregent.jdbc.Servers.Role;
 
 class ServersTest {
 
-    private static final Probe DOWN = new Probe(Role.DOWN, 0, 0, 0, 0, null);
+    private static final Probe DOWN = new Probe(Role.DOWN, 0, 0, 0, 0, 0, null);
 
     private static Probe primary(int timeline) {
-        return new Probe(Role.PRIMARY, timeline, 0, 0, 0, null);
+        return new Probe(Role.PRIMARY, timeline, 0, 0, 0, 0, null);
     }
 
     private static Probe standby(int lag) {
-        return new Probe(Role.STANDBY, 0, 0, lag, 0, null);
+        return new Probe(Role.STANDBY, 0, 0, lag, 0, 0, null);
     }
 
     private static Topology ledBy(String name) {

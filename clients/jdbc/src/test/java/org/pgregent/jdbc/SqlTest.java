@@ -16,7 +16,8 @@ class SqlTest {
                 "insert into t values (1);commit",
                 "/* x */ Commit",
                 "-- x\nCOMMIT",
-                "PREPARE TRANSACTION 'x'"
+                "PREPARE TRANSACTION 'x'",
+                "rollback; insert into t values (1)"
             })
     void recognizesCommits(String sql) {
         assertThat(Sql.of(sql).mayCommit()).isTrue();
@@ -55,6 +56,9 @@ class SqlTest {
         Sql sql = Sql.of("SET SESSION \"app.a\" TO 1; select set_config('app.b', ?, false)");
         assertThat(sql.customSettings()).containsExactlyInAnyOrder("app.a", "app.b");
         assertThat(sql.setsUnknownSetting()).isFalse();
+        assertThat(Sql.of("SET local.a = 1").customSettings()).containsExactly("local.a");
+        assertThat(Sql.of("select \"set_config\"('app.c', ?, false)").customSettings())
+                .containsExactly("app.c");
         assertThat(Sql.of("select set_config(?, ?, false)").setsUnknownSetting())
                 .isTrue();
         assertThat(Sql.of("select set_config('app.' || ?, ?, false)").setsUnknownSetting())
@@ -64,6 +68,7 @@ class SqlTest {
     @Test
     void aRollbackToASavepointDoesNotEndTheTransaction() {
         assertThat(Sql.of("rollback;").isRollback()).isTrue();
+        assertThat(Sql.of("rollback; ").mayCommit()).isFalse();
         assertThat(Sql.of("rollback to savepoint a").isRollback()).isFalse();
     }
 }

@@ -28,6 +28,7 @@ import org.pgregent.jdbc.RegentDataSource;
 import org.postgresql.PGConnection;
 import org.postgresql.core.BaseConnection;
 import org.postgresql.jdbc.PgStatement;
+import org.postgresql.util.PGobject;
 
 /** Tests what a connection of the JDBC library keeps and reports when it loses its session. */
 @Tag("long")
@@ -138,6 +139,47 @@ class JdbcSessionsIT {
                     .isEqualTo(123_000);
             connection.rollback();
             assertThat(query(connection, "SELECT count(*) FROM public.moved")).isEqualTo("0");
+        }
+    }
+
+    @Test
+    void theReadOnlyFlagMovesIfTheDriverSetsItForTheSession() throws Exception {
+        try (RegentDataSource source = RegentDataSource.primary(pg.cluster())
+                        .database("app")
+                        .credentials("app", "secret")
+                        .property("readOnlyMode", "always")
+                        .build();
+                Connection connection = source.getConnection()) {
+            for (boolean readOnly : List.of(true, false)) {
+                connection.setReadOnly(readOnly);
+                query(connection, "SET work_mem = '7MB'");
+                connection.setReadOnly(!readOnly);
+                abortSocket(connection);
+                assertThat(query(connection, "SHOW transaction_read_only")).isEqualTo(readOnly ? "off" : "on");
+            }
+        }
+    }
+
+    @Test
+    void aBatchIsNotMovedWithValuesThatTheApplicationHasOverwritten() throws Exception {
+        int[] buffer = {1};
+        PGobject vector = new PGobject() {
+            private static final long serialVersionUID = 1;
+
+            @Override
+            public String getValue() {
+                return "{" + buffer[0] + "}";
+            }
+        };
+        vector.setType("_int4");
+        try (Connection connection = asApp("secret").getConnection();
+                PreparedStatement batch = connection.prepareStatement("INSERT INTO vectors VALUES (?)")) {
+            query(connection, "CREATE TABLE vectors (value int[])");
+            batch.setObject(1, vector);
+            batch.addBatch();
+            buffer[0] = 2;
+            abortSocket(connection);
+            assertFails("40001", "cannot be set again", batch::executeBatch);
         }
     }
 

@@ -13,6 +13,7 @@ import java.sql.Statement;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -25,6 +26,7 @@ import org.junit.jupiter.api.extension.AfterTestExecutionCallback;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.ClusterEvent;
 import org.pgregent.jdbc.ClusterException;
@@ -254,6 +256,30 @@ class JdbcIT {
             whileFrozen(next, () -> writers.awaitCommits(harness));
             awaitNoSessionOnStandbys();
             writers.verify("without agents", false, "40001", "08007");
+        }
+    }
+
+    /** A machine that is reset does not close its connections. The proxy has the same effect. */
+    @Test
+    void aCallEndsIfThePrimaryReturnsAfterAResetOfItsMachine() throws Exception {
+        DemoNode leader = harness.leader();
+        try (TcpProxy proxy = new TcpProxy(leader.postgresPort());
+                Cluster unreachable = Cluster.connect("http://127.0.0.1:" + FreePorts.take());
+                Connection connection = asApp(RegentDataSource.primary(unreachable))
+                        .hosts("127.0.0.1:" + proxy.port())
+                        .build()
+                        .getConnection()) {
+            FutureTask<String> call = new FutureTask<>(() -> query(connection, "SELECT pg_sleep(3600)"));
+            new Thread(call).start();
+            harness.awaitValue(leader, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+            proxy.silenceOpenConnections();
+
+            assertThat(SwitchoverIT.request(leader, "POST", "/restart", "{}")).startsWith("200");
+
+            assertThat(call)
+                    .failsWithin(WAIT_TIMEOUT)
+                    .withThrowableThat()
+                    .withMessageContaining("the connection to the server was lost");
         }
     }
 
