@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -110,8 +111,13 @@ public final class Pooler implements AutoCloseable {
         return Files.readString(directory.resolve("pgbouncer.log"));
     }
 
-    /** Changes the pool mode with the console. */
-    void setPoolMode(String mode) throws Exception {
+    /** Adds a line to pgbouncer.ini. It takes effect at the next reload. */
+    void configure(String line) throws IOException {
+        Files.writeString(directory.resolve("pgbouncer.ini"), line + "\n", StandardOpenOption.APPEND);
+    }
+
+    /** Runs a command on the console. */
+    void command(String command) throws Exception {
         ClusterHarness.run(
                 "env",
                 "PGPASSWORD=" + ADMIN_PASSWORD,
@@ -123,7 +129,7 @@ public final class Pooler implements AutoCloseable {
                 "-U",
                 "admin",
                 "-c",
-                "SET pool_mode = '" + mode + "'",
+                command,
                 "pgbouncer");
     }
 

@@ -106,10 +106,10 @@ public class PoolerIT {
             pooler.awaitLeadsTo(leader);
             assertThat(CtlProgram.viaDcs(leader, "", "switchover", "--check").stdout())
                     .contains("Nothing is in the way");
-            pooler.setPoolMode("session");
+            pooler.command("SET pool_mode = 'session'");
             assertThat(CtlProgram.viaDcs(leader, "", "switchover", "--check").stdout())
                     .contains("In the way", "uses session pooling");
-            pooler.setPoolMode("transaction");
+            pooler.command("SET pool_mode = 'transaction'");
             try (Connection batch = pooler.connect()) {
                 String session = "pid " + beginTransaction(batch) + " (user postgres, in a transaction for ";
                 assertThat(CtlProgram.viaDcs(leader, "", "switchover", "--force")
@@ -197,6 +197,67 @@ public class PoolerIT {
             harness.await("the file to be corrected", () -> pooler.databases()
                     .contains("port=" + leader.postgresPort() + " pool_size=3"));
             pooler.awaitLeadsTo(leader);
+        }
+    }
+
+    @Test
+    void aPauseDoesNotAbortThePoolersLogin() throws Exception {
+        try (ClusterHarness harness = cluster("pooler-login", "off", 20);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode old = awaitCandidates(harness.started(), false);
+            pooler.awaitLeadsTo(old);
+            pooler.configure("server_login_retry = 3600");
+            // For PgBouncer, the login lasts until connect_query has finished.
+            String slowLogin = "SELECT pg_sleep(4) WHERE inet_server_port() = " + old.postgresPort();
+            pooler.deploy("[databases]\npostgres = host=127.0.0.1 port=%d connect_query='%s'\n"
+                    .formatted(old.postgresPort(), slowLogin));
+            harness.await("the reload", () -> pooler.log().contains("got SIGHUP"));
+            pooler.command("RECONNECT");
+            FutureTask<Integer> client = new FutureTask<>(() -> {
+                try (Connection connection = pooler.connect();
+                        Statement statement = connection.createStatement()) {
+                    return statement.executeUpdate("CREATE TABLE written AS SELECT 1");
+                }
+            });
+            new Thread(client).start();
+            harness.awaitValue(old, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+
+            assertThat(requestSwitchover(old)).startsWith("200 ");
+
+            assertThat(client.get()).isOne();
+        }
+    }
+
+    @Test
+    void aConsoleWhosePortSeveralProcessesShareIsNotPaused() throws Exception {
+        try (ClusterHarness harness = cluster("pooler-reuseport", "off", 2);
+                Haproxy haproxy = Haproxy.inFrontOf(harness);
+                Pooler pooler = Pooler.before(haproxy, harness)) {
+            pooler.configure("so_reuseport = 1");
+            pooler.kill();
+            pooler.start();
+            DemoNode leader = awaitCandidates(harness.started(), false);
+
+            assertThat(CtlProgram.viaDcs(leader, "", "switchover", "--check").stdout())
+                    .contains("In the way", "so_reuseport");
+            assertThat(requestSwitchover(leader)).contains("has not paused");
+            assertThat(pooler.log()).doesNotContain("PAUSE");
+        }
+    }
+
+    @Test
+    void aFailoverClosesThePoolersConnectionsToTheFormerPrimary() throws Exception {
+        try (ClusterHarness harness = cluster("pooler-reconnect", "off", 2);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode old = awaitCandidates(harness.started(), false);
+            pooler.awaitLeadsTo(old);
+            DemoNode next = harness.nodesExcept(old).get(0);
+
+            SwitchoverIT.requestHandover(harness, old, "/failover", "{\"candidate\": \"" + next.name() + "\"}");
+
+            pooler.awaitLeadsTo(next);
+            harness.await("RECONNECT", () -> pooler.log().contains("RECONNECT command issued"));
+            assertThat(pooler.log()).doesNotContain("PAUSE");
         }
     }
 

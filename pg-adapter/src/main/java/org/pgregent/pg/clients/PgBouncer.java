@@ -8,12 +8,14 @@ import java.nio.file.Files;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Upstream;
@@ -229,6 +231,9 @@ final class PgBouncer implements AutoCloseable {
 
     private void pause(PoolerPlan plan, Connection console, Statement statement)
             throws SQLException, InterruptedException {
+        Connections.limit(console, Deadline.in(LOGIN_TIMEOUT));
+        requireOneProcess(statement);
+        awaitLogins(statement, () -> isCurrent(Optional.of(plan)));
         synchronized (this) {
             if (!isCurrent(Optional.of(plan))) {
                 return;
@@ -254,6 +259,20 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
+    /** If several processes share the console's port, RESUME might not reach the one that was paused. */
+    private void requireOneProcess(Statement statement) throws SQLException {
+        try (ResultSet setting = statement.executeQuery("SHOW CONFIG")) {
+            while (setting.next()) {
+                if (setting.getString("key").equals("so_reuseport")
+                        && setting.getString("value").equals("1")
+                        && !config.console().address().host().startsWith("/")) {
+                    throw new SQLFeatureNotSupportedException(
+                            "it uses so_reuseport. List each of its processes in regent.poolers, with its own unix_socket_dir as the host");
+                }
+            }
+        }
+    }
+
     private static boolean hasServers(Statement statement, String column) throws SQLException {
         try (ResultSet pool = statement.executeQuery("SHOW POOLS")) {
             boolean found = false;
@@ -273,7 +292,9 @@ final class PgBouncer implements AutoCloseable {
                 }
                 // A drained pooler has no connections to the former primary.
                 if (directedTo.isPresent() && state.drainedFor().isEmpty()) {
-                    reconnect(statement);
+                    Deadline deadline = Deadline.in(LOGIN_TIMEOUT);
+                    awaitLogins(statement, () -> !deadline.hasPassed());
+                    statement.execute("RECONNECT");
                 }
                 LOG.info(
                         "Pooler {} is directed to {}",
@@ -290,12 +311,15 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
-    /** Waits briefly for logins in progress: RECONNECT would abort them, which PgBouncer counts as a failed login. */
-    private static void reconnect(Statement statement) throws SQLException, InterruptedException {
-        for (long waited = 0; waited < RETRY_MILLIS && hasServers(statement, "sv_login"); waited += POLL_MILLIS) {
+    /**
+     * PAUSE and RECONNECT abort the pooler's logins to PostgreSQL. PgBouncer counts that as a failure, and does not
+     * connect again for server_login_retry.
+     */
+    private static void awaitLogins(Statement statement, BooleanSupplier mayWait)
+            throws SQLException, InterruptedException {
+        while (mayWait.getAsBoolean() && hasServers(statement, "sv_login")) {
             Thread.sleep(POLL_MILLIS);
         }
-        statement.execute("RECONNECT");
     }
 
     /** Returns false if the pooler answers with the given error, which means that it is in the wanted state already. */
@@ -384,8 +408,9 @@ final class PgBouncer implements AutoCloseable {
 
     private Optional<String> consoleProblem() {
         try (Connection console = console();
-                Statement statement = console.createStatement();
-                ResultSet pool = statement.executeQuery("SHOW POOLS")) {
+                Statement statement = console.createStatement()) {
+            requireOneProcess(statement);
+            ResultSet pool = statement.executeQuery("SHOW POOLS");
             while (pool.next()) {
                 if (pool.getString("pool_mode").equals("session")
                         && !pool.getString("database").equals("pgbouncer")) {
@@ -418,7 +443,7 @@ final class PgBouncer implements AutoCloseable {
                 .formatted(
                         config.console(),
                         Connections.oneLine(e),
-                        e.getCause() instanceof IOException
+                        e.getCause() instanceof IOException || e instanceof SQLFeatureNotSupportedException
                                 ? ""
                                 : ". Check the password in regent.poolers, and admin_users in pgbouncer.ini");
     }
