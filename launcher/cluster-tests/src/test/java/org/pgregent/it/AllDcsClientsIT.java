@@ -72,7 +72,7 @@ class AllDcsClientsIT {
                 Map.of("id", 1, "data_dir", directory.resolve("quorum").toString(), "servers", Map.of("1", server)));
     }
 
-    /** Returns the home directories of the build's JDK and, if installed, of JDK 25. In CI, JDK 25 is required. */
+    /** Returns the build's JDK, JAVA21_HOME if that is set, and JDK 25 if it is installed. In CI, JDK 25 is required. */
     static Stream<Path> javaHomes() throws IOException {
         Path own = Path.of(System.getProperty("java.home"));
         Optional<Path> newest = java25();
@@ -84,7 +84,11 @@ class AllDcsClientsIT {
             }
             System.out.println(missing);
         }
-        return Stream.concat(Stream.of(own), newest.stream()).distinct();
+        Optional<Path> java21 =
+                Optional.ofNullable(System.getenv("JAVA21_HOME")).map(Path::of);
+        return Stream.of(Optional.of(own), java21, newest)
+                .flatMap(Optional::stream)
+                .distinct();
     }
 
     @ParameterizedTest
@@ -98,10 +102,13 @@ class AllDcsClientsIT {
     @ParameterizedTest
     @MethodSource("javaHomes")
     void theJvmPrintsNoWarnings(Path javaHome) throws Exception {
-        List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
-        assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "")
-                        .succeeds())
-                .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method", "VFORK");
+        for (List<String> command : List.of(
+                List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP),
+                List.of(BuildArtifacts.command("regentctl").toString(), "--help"))) {
+            assertThat(SetupProcess.start(directory, command, Map.of("JAVA_HOME", javaHome.toString()), "")
+                            .succeeds())
+                    .doesNotContain("[error]", "[warning]", "sun.misc.Unsafe", "restricted method", "VFORK");
+        }
     }
 
     /** No switchover occurs during the warm-up. The variable also makes java -version print an additional first line. */

@@ -33,7 +33,7 @@ public final class Haproxy implements AutoCloseable {
               timeout client 1m
               timeout server 1m
               timeout check 5s
-              default-server inter 500ms fall 2 rise 1 on-marked-down shutdown-sessions
+              default-server inter %dms fall 2 rise 1 on-marked-down shutdown-sessions
             listen writes
               bind 127.0.0.1:%d
               option httpchk OPTIONS /primary
@@ -64,6 +64,10 @@ public final class Haproxy implements AutoCloseable {
     }
 
     public static Haproxy inFrontOf(ClusterHarness harness) throws IOException {
+        return inFrontOf(harness, 500);
+    }
+
+    public static Haproxy inFrontOf(ClusterHarness harness, int checkMillis) throws IOException {
         Path program = Path.of("/usr/sbin/haproxy");
         assertThat(program).as("installed by bin/dev/install-test-tools").isExecutable();
         String servers = harness.nodes().stream()
@@ -74,7 +78,7 @@ public final class Haproxy implements AutoCloseable {
         Path directory = harness.cluster().directory();
         Path file = Files.writeString(
                 directory.resolve("haproxy.cfg"),
-                CONFIGURATION.formatted(ports.get(0), servers, ports.get(1), servers));
+                CONFIGURATION.formatted(checkMillis, ports.get(0), servers, ports.get(1), servers));
         Process process = new ProcessBuilder(program.toString(), "-db", "-f", file.toString())
                 .redirectErrorStream(true)
                 .redirectOutput(directory.resolve("haproxy.log").toFile())

@@ -63,6 +63,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
     private boolean noPatroni;
 
     private Results results;
+    private final Results profile = new Results("Where pgregent's CPU time, memory and time without writes go.");
 
     public static void main(String[] arguments) {
         System.exit(new CommandLine(new ComparisonBenchmark()).execute(arguments));
@@ -100,7 +101,9 @@ final class ComparisonBenchmark implements Callable<Integer> {
             }
         } finally {
             results.write(Path.of("../../target/bench"));
-            System.out.println("\n" + results.table() + "\nThe samples, this table and a plot are in target/bench.");
+            Files.writeString(Path.of("../../target/bench/profile.md"), profile.table());
+            System.out.println(
+                    "\n" + results.table() + "\nThe samples, this table, a plot and a profile are in target/bench.");
         }
         return 0;
     }
@@ -223,8 +226,31 @@ final class ComparisonBenchmark implements Callable<Integer> {
                         .max()
                         .orElseThrow();
                 results.add(figure + " (s)", agent, (resumed - last) / 1e9);
+                if (agent.equals(PGREGENT) && etcd.isPresent() && figure.startsWith("Switchover")) {
+                    recordPhases(figure, old, harness.awaitLeaderOtherThan(old));
+                }
             }
             start();
+        }
+
+        /** An agent's timings are exact only for its own phases, so both the old and the new leader are queried. */
+        private void recordPhases(String figure, DemoNode old, DemoNode next) throws Exception {
+            for (DemoNode node : List.of(old, next)) {
+                harness.await("the timings of " + node.name(), () -> {
+                    if (!(harness.getJson(node, "/regent/explain").get("last_switchover") instanceof Map<?, ?> last
+                            && next.name().equals(last.get("to"))
+                            && last.get("phases") instanceof Map<?, ?> phases)) {
+                        return false;
+                    }
+                    phases.forEach((phase, seconds) -> {
+                        if (node.equals(next)
+                                == List.of("without_leader", "promote").contains(phase)) {
+                            profile.add(figure + ": " + phase + " (s)", agent, ((Number) seconds).doubleValue());
+                        }
+                    });
+                    return true;
+                });
+            }
         }
 
         private long awaitCommit(List<DemoNode> nodes, long since) throws Exception {
@@ -268,8 +294,10 @@ final class ComparisonBenchmark implements Callable<Integer> {
         void measureIdle(String setting) throws Exception {
             TimeUnit.SECONDS.sleep(SETTLE_SECONDS);
             Map<DemoNode, Duration> before = new HashMap<>();
+            Map<DemoNode, Map<String, Double>> partsBefore = new HashMap<>();
             for (DemoNode node : harness.nodes()) {
                 before.put(node, cpuTime(node));
+                partsBefore.put(node, cpuSecondsByComponent(node));
             }
             double requests = dcsRequests();
             TimeUnit.SECONDS.sleep(IDLE_SECONDS);
@@ -283,11 +311,25 @@ final class ComparisonBenchmark implements Callable<Integer> {
             for (DemoNode node : harness.nodes()) {
                 used.put(node, cpuTime(node).minus(before.get(node)));
             }
+            Map<DemoNode, Map<String, Double>> partsAfter = new HashMap<>();
+            for (DemoNode node : harness.nodes()) {
+                partsAfter.put(node, cpuSecondsByComponent(node));
+            }
             DemoNode leader = harness.leader();
             for (DemoNode node : harness.nodes()) {
+                String role = node.equals(leader) ? "primary" : "standby";
+                if (agent.equals(PGREGENT) && setting.startsWith("loop_wait")) {
+                    partsAfter
+                            .get(node)
+                            .forEach((part, seconds) -> profile.add(
+                                    "Idle CPU, %s, %s: %s (%% of a core)".formatted(role, setting, part),
+                                    agent,
+                                    (seconds - partsBefore.get(node).getOrDefault(part, 0.0)) * 100 / IDLE_SECONDS));
+                    ProcessProfile.residentMegabytes(process(node).pid())
+                            .forEach((kind, size) -> profile.add("Resident memory: " + kind + " (MB)", agent, size));
+                }
                 results.add(
-                        "Idle CPU, %s, %s (%% of a core)"
-                                .formatted(node.equals(leader) ? "primary" : "standby", setting),
+                        "Idle CPU, %s, %s (%% of a core)".formatted(role, setting),
                         agent,
                         used.get(node).toMillis() / 10.0 / IDLE_SECONDS);
                 String status =
@@ -311,6 +353,16 @@ final class ComparisonBenchmark implements Callable<Integer> {
                             LocalProcesses.of(node.stateDir().resolve("guard")).stream())
                     .flatMap(process -> process.info().totalCpuDuration().stream())
                     .reduce(Duration.ZERO, Duration::plus);
+        }
+
+        private Map<String, Double> cpuSecondsByComponent(DemoNode node) throws IOException {
+            Map<String, Double> seconds =
+                    ProcessProfile.cpuSeconds(process(node).pid());
+            double named = seconds.values().stream().mapToDouble(part -> part).sum();
+            double own = process(node).info().totalCpuDuration().orElseThrow().toMillis() / 1000.0;
+            seconds.put("other threads", own - named);
+            seconds.put("guard", cpuTime(node).toMillis() / 1000.0 - own);
+            return seconds;
         }
 
         private double dcsRequests() throws IOException {

@@ -22,11 +22,13 @@ final class SwitchoverBenchmark {
                     Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
                 measure("`databases_file`", mode, harness, pooler);
             }
-            try (ClusterHarness harness =
-                            SyncSteps.inMode(ClusterHarness.create("switchovers", 3, DEFAULT_TIMERS), mode);
-                    Haproxy haproxy = Haproxy.inFrontOf(harness);
-                    Pooler pooler = Pooler.before(haproxy, harness)) {
-                measure("`target` (HAProxy)", mode, harness, pooler);
+            for (int checkMillis : mode.equals("off") ? List.of(500, 100) : List.of(500)) {
+                try (ClusterHarness harness = SyncSteps.inMode(
+                                ClusterHarness.create("switchovers-" + checkMillis, 3, DEFAULT_TIMERS), mode);
+                        Haproxy haproxy = Haproxy.inFrontOf(harness, checkMillis);
+                        Pooler pooler = Pooler.before(haproxy, harness)) {
+                    measure("`target` (HAProxy, `inter %dms`)".formatted(checkMillis), mode, harness, pooler);
+                }
             }
         }
     }
