@@ -7,10 +7,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -45,7 +43,6 @@ public final class TcpProxy implements AutoCloseable {
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
     private final Set<Link> silent = ConcurrentHashMap.newKeySet();
     private final Object gate = new Object();
-    private volatile Optional<String> silencer = Optional.empty();
     private boolean holding;
     private boolean closed;
     private Duration delay = Duration.ZERO;
@@ -75,7 +72,6 @@ public final class TcpProxy implements AutoCloseable {
     public void restore() throws IOException {
         synchronized (gate) {
             holding = false;
-            silencer = Optional.empty();
             delay = Duration.ZERO;
             gate.notifyAll();
             if (reservation != null) {
@@ -125,11 +121,6 @@ public final class TcpProxy implements AutoCloseable {
      */
     public void silenceOpenConnections() {
         silent.addAll(links);
-    }
-
-    /** Discards all further data on each connection that carries this text, until {@link #restore}. */
-    public void silenceAt(String text) {
-        silencer = Optional.of(text);
     }
 
     /** Delays all data by this time in each direction. */
@@ -196,8 +187,6 @@ public final class TcpProxy implements AutoCloseable {
         try {
             for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
                 byte[] data = Arrays.copyOf(buffer, n);
-                silencer.filter(text -> new String(data, StandardCharsets.ISO_8859_1).contains(text))
-                        .ifPresent(text -> silent.add(link));
                 sender.execute(delayed(link, () -> out.write(data)));
             }
             sender.execute(delayed(link, to::shutdownOutput));

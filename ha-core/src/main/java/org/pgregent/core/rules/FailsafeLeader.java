@@ -13,7 +13,6 @@ import org.pgregent.core.decide.FailsafeMemory;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailsafeMap;
-import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
@@ -98,8 +97,7 @@ final class FailsafeLeader {
     /**
      * Demotes the primary in a DCS outage if a member has not accepted its failsafe request. It first waits one
      * retry_timeout, so that a dead standby plus one slow DCS response does not stop the primary. It also waits while
-     * all members' earlier promises not to promote are still valid, because the member may only be restarting. If
-     * the DCS has renewed the lease during the outage, only reads are failing, and the lease remains the limit.
+     * all members' earlier promises not to promote are still valid, because the member may only be restarting.
      */
     static Optional<Decision> demoteIfNotAccepted(Situation s) {
         if (s.cluster().reachable()
@@ -109,17 +107,13 @@ final class FailsafeLeader {
         }
         return s.failsafe()
                 .outage()
-                .filter(o -> !o.missing().isEmpty() && !o.right().exists() && !isRenewedDuring(o, s.lease()))
+                .filter(o -> !o.missing().isEmpty() && !o.right().exists())
                 .filter(o ->
                         s.now().since(o.sinceNanos()).compareTo(s.settings().retryTimeout()) >= 0)
                 .flatMap(o -> s.start(
                         new Action.StopPostgres(false),
                         "demoted self because DCS is not accessible and I was a leader",
                         s.memory().with(s.memory().fencing().stopping(true))));
-    }
-
-    private static boolean isRenewedDuring(FailsafeMemory.Outage outage, LeaseView lease) {
-        return lease.renewedNanos().filter(at -> at - outage.sinceNanos() > 0).isPresent();
     }
 
     static Optional<Decision> sendRequests(Situation s) {

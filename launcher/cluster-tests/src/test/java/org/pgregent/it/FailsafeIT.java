@@ -12,8 +12,6 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.dcs.consul.ConsulServer;
-import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.launcher.ctl.CtlInProcess;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -86,29 +84,6 @@ class FailsafeIT {
                 harness.assertNoSplitBrain(patroni.node(), ours, since);
                 writesContinueDuringADcsOutage(harness, dcs);
             }
-        }
-    }
-
-    /** An overloaded DCS may reject or delay the large reads, and still renew the leases. */
-    @Test
-    void thePrimaryKeepsRunningWhileItsLeaseIsRenewed() throws Exception {
-        try (ConsulServer consul = ConsulServer.start(directory.resolve("consul"));
-                TcpProxy proxy = new TcpProxy(consul.port(0));
-                ClusterHarness harness = ClusterHarness.create("failsafe-reads", 2, TIMERS)
-                        .withDynamic("failsafe_mode", true)
-                        .withDcs("consul", Map.of("host", "127.0.0.1:" + proxy.port()))
-                        .started()) {
-            harness.startWriters();
-            DemoNode leader = awaitFailsafeKey(harness);
-            String started = harness.awaitValue(leader, OperationsIT.START_TIME_QUERY);
-
-            harness.killAgent(harness.nodesExcept(leader).get(0));
-            proxy.silenceAt("GET /v1/kv/");
-
-            harness.awaitInLog(leader, "failsafe mode: asking these members");
-            harness.awaitWritesOn(leader, System.nanoTime() + TimeUnit.SECONDS.toNanos(2L * TIMERS.ttl()));
-            assertThat(harness.awaitValue(leader, OperationsIT.START_TIME_QUERY))
-                    .isEqualTo(started);
         }
     }
 
