@@ -290,7 +290,7 @@ public final class ClusterLayout {
         return Json.write(fields);
     }
 
-    /** Renders the /status key. Keeps unknown fields, and slots and retain_slots if the update has none. */
+    /** Renders the /status key. Keeps unknown fields, and slots and retain_slots if the update has neither. */
     public byte[] renderStatus(StatusUpdate update, Optional<StatusView> previous) {
         Map<String, Object> fields = new LinkedHashMap<>();
         update.optime().ifPresent(lsn -> fields.put("optime", lsn.bytes()));
@@ -303,6 +303,10 @@ public final class ClusterLayout {
             fields.put("retain_slots", update.retainSlots());
         }
         previous.ifPresent(p -> p.fields().forEach(fields::putIfAbsent));
+        if (update.retainSlots().isEmpty() && !update.slots().isEmpty()) {
+            // The last slot to retain has expired. If it stayed in the list, it would retain WAL on all nodes forever.
+            fields.remove("retain_slots");
+        }
         fields.keySet().removeAll(StatusView.LEADER_FIELDS);
         fields.putAll(update.leaderFields());
         return Json.write(fields);

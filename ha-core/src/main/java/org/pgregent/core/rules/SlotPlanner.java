@@ -214,10 +214,9 @@ final class SlotPlanner {
                 .isPresent());
     }
 
-    /** Whether this slot's standby streams from this node, and its xmin must reach the primary to protect logical slots. */
+    /** Whether this slot's standby streams from this node, so that it needs the slot's WAL and xmin when it reconnects. */
     private static boolean isSlotOfOwnStandby(Situation s, String slot) {
-        return !s.logicalSlots().names().isEmpty()
-                && owner(s, slot).flatMap(member -> upstreamOf(s, member)).equals(Optional.of(s.me().value()));
+        return owner(s, slot).flatMap(member -> upstreamOf(s, member)).equals(Optional.of(s.me().value()));
     }
 
     private static Optional<MemberView> owner(Situation s, String slot) {

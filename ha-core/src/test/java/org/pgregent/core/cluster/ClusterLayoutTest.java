@@ -143,6 +143,15 @@ class ClusterLayoutTest {
     }
 
     @Test
+    void aStatusUpdateWithSlotsRemovesTheLastRetainedSlot() throws IOException {
+        byte[] written = layout.renderStatus(
+                new StatusUpdate(Optional.empty(), Map.of("n1", new Lsn(99)), List.of(), Map.of(), Optional.empty()),
+                layout.parse(captured("01-three-nodes"), 7).status().map(status -> status.value()));
+
+        assertThat(text(written)).contains("\"n1\":99").doesNotContain("retain_slots");
+    }
+
+    @Test
     void unparsableKeysAreTreatedAsEmpty() {
         TreeMap<String, Entry> keys = new TreeMap<>();
         for (String key : List.of("config", "status", "history", "members/a", "failover", "sync", "initialize")) {

@@ -74,6 +74,24 @@ class OperatorBadDaysIT extends SharedCluster {
     }
 
     @Test
+    void aMemberIsRetiredAndAllOthersHavePermanentSlots() throws Exception {
+        String slot = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = '" + standby.name() + "'";
+        OperationsIT.configure(
+                primary, """
+                {"member_slots_ttl": 3, "slots": {"%s": {"type": "physical"}, "%s": {"type": "physical"}}}
+                """.formatted(primary.name(), otherStandby().name()));
+
+        harness.terminate(standby);
+
+        for (DemoNode node : harness.nodesExcept(standby)) {
+            harness.await("the slot to be dropped on " + node.name(), () -> harness.awaitValue(node, slot)
+                    .equals("0"));
+        }
+        OperationsIT.configure(primary, "{\"member_slots_ttl\": null, \"slots\": null}");
+        harness.start(standby);
+    }
+
+    @Test
     void twoStandbysNameEachOtherInReplicatefrom() throws Exception {
         setLocally(standby, "tags", "replicatefrom", otherStandby().name());
         harness.awaitValue(otherStandby(), "SELECT 1 FROM pg_stat_replication");
