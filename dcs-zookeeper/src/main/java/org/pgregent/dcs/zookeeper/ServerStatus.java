@@ -3,6 +3,7 @@ package org.pgregent.dcs.zookeeper;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Optional;
@@ -15,7 +16,9 @@ public enum ServerStatus {
     /** The server is listening but has no quorum. */
     WAITING,
     /** The server is not listening or does not respond. */
-    SILENT;
+    SILENT,
+    /** The host name cannot be resolved. The server may be serving, because its established connections need no DNS. */
+    UNKNOWN;
 
     public static ServerStatus of(HostPort server, Optional<ZooKeeperTls> tls, Duration timeout) {
         try {
@@ -27,6 +30,8 @@ public enum ServerStatus {
         } catch (SocketTimeoutException slow) {
             // A TLS handshake is expensive, so a timeout with TLS suggests a slow server rather than a dead one.
             return tls.isPresent() ? WAITING : SILENT;
+        } catch (UnknownHostException noDns) {
+            return UNKNOWN;
         } catch (IOException silent) {
             return SILENT;
         }

@@ -135,6 +135,27 @@ class DcsBadDaysIT {
     }
 
     @Test
+    void dnsIsAwayAndTheEmbeddedQuorumUsesHostNames(@TempDir Path directory) throws Exception {
+        Path hostsFile = directory.resolve("hosts");
+        try (ClusterHarness harness =
+                ClusterHarness.create("no-dns-embedded", List.of(resolving("dcs.test", hostsFile)), DEFAULTS)) {
+            Path file = harness.nodes().get(0).configFile();
+            DemoNode.QuorumPorts ports = harness.nodes().get(0).quorum();
+            Files.writeString(
+                    file, Files.readString(file).replace("127.0.0.1:" + ports.peer(), "dcs.test:" + ports.peer()));
+            DemoNode primary = harness.started().leader();
+            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+            harness.startWriters();
+
+            Files.writeString(hostsFile, "127.0.0.1 localhost\n");
+
+            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl() + 15));
+            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
+                    .isEqualTo(started);
+        }
+    }
+
+    @Test
     void dnsIsAwayWhileEtcdRestarts(@TempDir Path directory) throws Exception {
         Path hostsFile = directory.resolve("hosts");
         DemoNode.Host host = resolving("dcs.test", hostsFile);

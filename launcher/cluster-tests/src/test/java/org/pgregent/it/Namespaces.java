@@ -68,6 +68,17 @@ final class Namespaces implements AutoCloseable {
                         .formatted(from.host().address(), match));
     }
 
+    /** Drops the packets of the connections that are now open to this port of the node, as a firewall does that has forgotten them. */
+    void forgetConnections(DemoNode node, int port) throws IOException, InterruptedException {
+        run(node.host().prefix(), """
+                for client in $(ss -Htn state established sport = :%1$d | sed 's/ *$//; s/.*://'); do
+                  nft add rule ip faults input tcp sport $client tcp dport %1$d drop
+                  nft add chain ip faults output '{ type filter hook postrouting priority 0; }'
+                  nft add rule ip faults output tcp sport %1$d tcp dport $client drop
+                done
+                """.formatted(port));
+    }
+
     void heal() throws IOException, InterruptedException {
         for (Host host : hosts) {
             run(host.prefix(), "nft flush chain ip faults input");

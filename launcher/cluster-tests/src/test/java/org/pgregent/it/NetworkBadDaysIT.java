@@ -6,6 +6,8 @@ import static org.pgregent.it.SyncSteps.assertNoRowIsLost;
 import static org.pgregent.it.SyncSteps.awaitVoters;
 import static org.pgregent.it.SyncSteps.awaitWrites;
 
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -154,6 +156,34 @@ class NetworkBadDaysIT {
             harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(timers.ttl()));
             assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
                     .isEqualTo(started);
+        }
+    }
+
+    /** The election connections are idle between two elections, so a stateful firewall forgets them. */
+    @Test
+    void theLeaderOfTheEmbeddedQuorumIsLostAfterAFirewallHasForgottenTheIdleConnections() throws Exception {
+        try (ClusterHarness harness = start("firewall", Dcs.EMBEDDED)) {
+            awaitVoters(harness, "/sync", 1);
+            List<DemoNode> quorumLeaders = new ArrayList<>();
+            for (DemoNode node : harness.nodes()) {
+                network.forgetConnections(node, node.quorum().election());
+                try (Socket socket =
+                        new Socket(node.host().address(), node.quorum().client())) {
+                    socket.getOutputStream().write("srvr".getBytes(StandardCharsets.US_ASCII));
+                    if (new String(socket.getInputStream().readAllBytes(), StandardCharsets.US_ASCII)
+                            .contains("Mode: leader")) {
+                        quorumLeaders.add(node);
+                    }
+                }
+            }
+            assertThat(quorumLeaders).hasSize(1);
+
+            harness.killAgentAndPostgres(quorumLeaders.get(0));
+
+            // A primary may still write on its lease, so only a commit after that time shows that there is a quorum.
+            long expired = System.nanoTime() + TimeUnit.SECONDS.toNanos(ClusterHarness.SHORT_TTL.ttl());
+            harness.await("a commit", () -> harness.nodes().stream()
+                    .anyMatch(node -> harness.writer(node).firstAfter(expired).isPresent()));
         }
     }
 

@@ -162,6 +162,21 @@ final class DataAwarePeer extends QuorumPeer {
         }
     }
 
+    /**
+     * Replaces the connections of an election that is in progress. ZooKeeper keeps them as long as TCP does. After a
+     * network outage, the votes would wait up to two minutes for a retransmission, and 15 minutes if a firewall has
+     * forgotten a connection while it was idle.
+     */
+    void reconnectForElection() {
+        QuorumCnxManager connections = getQuorumCnxManager();
+        if (connections != null
+                && getPeerState() == ServerState.LOOKING
+                && abstention().isEmpty()) {
+            connections.softHalt();
+            connections.connectAll();
+        }
+    }
+
     private void enableVoting() {
         synchronized (withheld) {
             allowed = true;

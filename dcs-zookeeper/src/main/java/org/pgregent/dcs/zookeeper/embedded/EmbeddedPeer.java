@@ -197,6 +197,10 @@ final class EmbeddedPeer {
         return Optional.ofNullable(main.peer).flatMap(DataAwarePeer::abstention);
     }
 
+    void reconnectForElection() {
+        Optional.ofNullable(main.peer).ifPresent(DataAwarePeer::reconnectForElection);
+    }
+
     void voteWithoutData() {
         main.peer.voteWithoutData();
     }

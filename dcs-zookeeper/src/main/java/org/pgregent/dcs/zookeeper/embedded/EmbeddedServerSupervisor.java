@@ -33,6 +33,7 @@ public final class EmbeddedServerSupervisor {
     private static final Duration SILENT_MAX = Duration.ofSeconds(10);
     private static final Duration START_MAX = Duration.ofSeconds(30);
     private static final Duration IDLE_MAX = Duration.ofSeconds(20);
+    private static final Duration ELECTION_MAX = Duration.ofSeconds(6);
     private static final Duration RECONCILE_EVERY = Duration.ofSeconds(2);
     private static final Duration BACKOFF_MIN = Duration.ofSeconds(1);
     private static final Duration BACKOFF_MAX = Duration.ofSeconds(30);
@@ -56,6 +57,7 @@ public final class EmbeddedServerSupervisor {
     private boolean serving;
     private boolean answered;
     private long reconciledNanos;
+    private long reconnectedNanos = System.nanoTime();
     private long servedNanos;
     private long answeredNanos;
 
@@ -119,6 +121,7 @@ public final class EmbeddedServerSupervisor {
         Optional<String> failure = detectFailure();
         if (failure.isEmpty()) {
             considerVote();
+            reconnectIfStuck();
             reconcile();
             return;
         }
@@ -206,6 +209,14 @@ public final class EmbeddedServerSupervisor {
         }
         refusal = reason;
         closing.await(BACKOFF_MIN.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
+    private void reconnectIfStuck() {
+        long now = System.nanoTime();
+        if (Math.min(now - servedNanos, now - reconnectedNanos) > ELECTION_MAX.toNanos()) {
+            reconnectedNanos = now;
+            peer.reconnectForElection();
+        }
     }
 
     private void refreshTls() {
@@ -316,6 +327,10 @@ public final class EmbeddedServerSupervisor {
                 answeredNanos = now;
                 backoff = BACKOFF_MIN;
                 lastStartFailed = false;
+            }
+            case UNKNOWN -> {
+                servedNanos = now;
+                answeredNanos = now;
             }
             case WAITING -> answeredNanos = now;
             case SILENT -> {

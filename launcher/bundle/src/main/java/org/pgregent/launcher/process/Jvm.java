@@ -45,6 +45,8 @@ public final class Jvm {
         TimeZone.setDefault(new UtcForPgjdbc(ZoneId.systemDefault()));
         // Netty would reserve buffers in chunks of 4 MB, but messages of the DCS are small.
         System.getProperties().putIfAbsent("io.netty.allocator.maxOrder", "4");
+        // Netty would keep two threads and two buffer pools for each processor, which a small heap cannot afford.
+        System.getProperties().putIfAbsent("io.netty.availableProcessors", "2");
         // During a DNS outage, keep using the last known addresses for up to a week (Java 21 and later).
         System.getProperties().putIfAbsent("sun.net.inetaddr.stale.ttl", "604800");
     }
