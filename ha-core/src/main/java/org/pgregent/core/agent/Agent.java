@@ -368,11 +368,11 @@ public final class Agent implements AutoCloseable {
                 && cluster.config().map(c -> !c.value().document().isEmpty()).orElse(false);
         boolean settingsChanged = localChanged;
         localChanged = false;
-        if (hasConfig
-                && !cluster.config().get().value().equals(config)
-                && warnings.isUsable(cluster.config().get().value())) {
-            config = cluster.config().get().value();
-            settingsChanged = true;
+        if (hasConfig && !cluster.config().get().value().equals(config)) {
+            DynamicConfig offered = cluster.config().get().value();
+            DynamicConfig accepted = warnings.isUsable(offered) ? offered : offered.withCheckedKeysOf(config);
+            settingsChanged |= !accepted.equals(config);
+            config = accepted;
         }
         if (settingsChanged) {
             settings = settingsOf(config, local);

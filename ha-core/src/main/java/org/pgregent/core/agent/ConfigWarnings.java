@@ -38,7 +38,9 @@ final class ConfigWarnings {
         }
         Optional<String> reason = Settings.rejectionReason(offered);
         if (reason.isPresent()) {
-            LOG.error("Ignoring the new dynamic configuration and keeping the previous one: {}", reason.get());
+            LOG.error(
+                    "Keeping the previous timers and postgresql section of the dynamic configuration: {}",
+                    reason.get());
         }
         refused = reason.map(why -> offered);
         return reason.isEmpty();

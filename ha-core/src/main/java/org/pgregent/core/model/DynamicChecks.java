@@ -27,7 +27,7 @@ final class DynamicChecks {
 
     private DynamicChecks() {}
 
-    /** Returns the reason for rejecting the whole configuration, if any. The previous one then stays in effect. */
+    /** Returns the reason for rejecting the timers and the postgresql section, if any. The previous ones then stay in effect. */
     static Optional<String> rejectionReason(DynamicConfig config) {
         for (NumberKey key : TIMERS) {
             Object value = config.document().get(key.name());

@@ -82,8 +82,9 @@ final class ConfigReference {
             ## Dynamic configuration
 
             The dynamic configuration applies to all nodes and is stored in the `/config` key in the DCS. `bootstrap.dcs` is its initial
-            content. An invalid value is replaced by its default, with a warning. A new version with invalid timeouts or `parameters` is
-            ignored as a whole. `loop_wait` + 2 × `retry_timeout` must not exceed `ttl`; otherwise the agent lowers these values in memory
+            content. An invalid value is replaced by its default, with a warning. If a new version has invalid timeouts or `parameters`,
+            the previous timeouts and `postgresql` section stay in effect.
+            `loop_wait` + 2 × `retry_timeout` must not exceed `ttl`; otherwise the agent lowers these values in memory
             and logs the values that it uses.
 
             """;

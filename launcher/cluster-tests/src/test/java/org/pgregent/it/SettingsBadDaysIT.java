@@ -4,8 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests invalid or unusual settings. The cluster is in synchronous mode, and its agents run in a German locale. */
@@ -35,6 +38,28 @@ class SettingsBadDaysIT extends SharedCluster {
         awaitInLogAfter(primary, () -> harness.start(primary), "pg_rewind exit code=0");
 
         assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(standby);
+    }
+
+    @Test
+    void theParametersAreWrittenAsAList() throws Exception {
+        setParameter("work_mem", "7MB");
+        Map<String, Object> valid = harness.getJson(primary, "/config");
+        Map<String, Object> invalid = new HashMap<>(valid);
+        invalid.putAll(Map.of("postgresql", Map.of("parameters", List.of("work_mem")), "pause", true));
+
+        overwrite("config", Json.spaced(invalid));
+        harness.await("pause mode", () -> harness.getJson(standby, "/patroni").containsKey("pause"));
+        invalid.remove("pause");
+        overwrite("config", Json.spaced(invalid));
+        harness.await("the end of pause mode", () -> !harness.getJson(standby, "/patroni")
+                .containsKey("pause"));
+        harness.terminate(standby);
+        harness.start(standby);
+
+        awaitHealthy();
+        assertThat(harness.awaitValue(standby, "SHOW work_mem")).isEqualTo("7MB");
+        overwrite("config", Json.spaced(valid));
+        setParameter("work_mem", null);
     }
 
     @Test

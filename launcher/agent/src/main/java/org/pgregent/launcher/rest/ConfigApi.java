@@ -171,8 +171,8 @@ public final class ConfigApi {
     private void logChange(DynamicConfig written) {
         LOG.info("The dynamic configuration was changed through the REST API");
         Optional<String> refusal = Settings.rejectionReason(written);
-        refusal.ifPresent(
-                reason -> LOG.warn("All nodes will ignore the new dynamic configuration, because {}", reason));
+        refusal.ifPresent(reason ->
+                LOG.warn("All nodes will keep their previous timers and postgresql section, because {}", reason));
         if (refusal.isEmpty()) {
             Settings.from(written, shortestTtl)
                     .warnings()

@@ -12,6 +12,7 @@ import java.util.Set;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.PostgresView.DataDir;
+import org.pgregent.core.model.Settings;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -57,6 +58,7 @@ public final class DynamicConfigFile {
         }
         Optional<Map<String, Object>> now = cycle.cluster()
                 .config()
+                .filter(config -> Settings.rejectionReason(config.value()).isEmpty())
                 .map(config -> config.value().document())
                 .filter(document -> !document.isEmpty());
         if (now.isEmpty()
