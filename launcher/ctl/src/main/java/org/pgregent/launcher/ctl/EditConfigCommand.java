@@ -11,6 +11,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
+import org.pgregent.core.model.Settings;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.Cluster.SharedConfig;
 import org.pgregent.launcher.ctl.client.ClusterState;
@@ -98,6 +99,8 @@ final class EditConfigCommand extends CtlCommand {
         if (!quiet) {
             showDiff(old.lines().toList(), next.lines().toList());
         }
+        Settings.rejectionReason(new DynamicConfig(after)).ifPresent(why -> terminal()
+                .printError("Warning: the agents keep their previous timers and postgresql section, because " + why));
         warnOfUnknownParameters(cluster, before.document(), after);
         boolean fromStdin = apply.or(() -> replace).filter("-"::equals).isPresent();
         if (fromStdin && !force) {

@@ -3,6 +3,7 @@ package org.pgregent.launcher.ctl;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +30,9 @@ import picocli.CommandLine.Parameters;
         footer = {"", "  regentctl reinit main node3 --wait"})
 final class ReinitCommand extends CtlCommand {
 
+    /** A member is briefly stopped between a clone and the start of PostgreSQL, and between two failed clones. */
+    private static final int STOPPED_POLLS_MAX = 10;
+
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
 
     @Parameters(index = "0", paramLabel = "CLUSTER", description = "The cluster's name.")
@@ -43,7 +47,7 @@ final class ReinitCommand extends CtlCommand {
     @Option(names = "--from-leader", description = "Clone from the leader, even if another source is configured.")
     private boolean fromLeader;
 
-    @Option(names = "--wait", description = "Wait until the reinitialization has completed.")
+    @Option(names = "--wait", description = "Wait until PostgreSQL starts on the new clone, and fail if it does not.")
     private boolean wait;
 
     @Override
@@ -135,36 +139,44 @@ final class ReinitCommand extends CtlCommand {
         return answer;
     }
 
-    /** Waits until all these members have finished cloning. It does not check that they stream afterwards. */
+    /** Waits until PostgreSQL has started on all these members. It does not check that they stream afterwards. */
     private void await(List<Member> started) throws CtlException {
         List<Member> waiting = new ArrayList<>(started);
+        Map<Member, Integer> pollsWhileStopped = new HashMap<>();
         terminal().println("Waiting for reinitialize to complete on: " + MemberSelection.names(waiting));
         while (!waiting.isEmpty()) {
             terminal().sleep(POLL_INTERVAL);
             for (Member member : List.copyOf(waiting)) {
-                if (isDone(member)) {
+                Optional<Object> state = stateOf(member);
+                if (state.filter(List.of("starting", "running")::contains).isPresent()) {
                     terminal().println("Reinitialize is completed on: " + member.name());
                     waiting.remove(member);
                     if (!waiting.isEmpty()) {
                         terminal()
                                 .println("Waiting for reinitialize to complete on: " + MemberSelection.names(waiting));
                     }
+                } else if (state.filter(now ->
+                                        !List.of("stopping", "creating replica").contains(now))
+                                .isPresent()
+                        && pollsWhileStopped.merge(member, 1, Integer::sum) > STOPPED_POLLS_MAX) {
+                    throw new CtlException(
+                            "PostgreSQL has not started on " + member.name() + ", whose state is '" + state.get()
+                                    + "'. The clone may have failed: see regentctl explain, and that member's log");
                 }
             }
         }
     }
 
-    /** Returns false for an unreachable member, because it may still be reinitializing. */
-    private boolean isDone(Member member) throws CtlException {
+    /** Returns empty for an unreachable member, which may still be reinitializing. */
+    private Optional<Object> stateOf(Member member) throws CtlException {
         try {
             return Json.object(connector()
                             .api()
                             .get(MemberSelection.api(member) + "/patroni")
                             .body())
-                    .filter(status -> !"creating replica".equals(status.get("state")))
-                    .isPresent();
+                    .map(status -> status.get("state"));
         } catch (IOException unreachable) {
-            return false;
+            return Optional.empty();
         }
     }
 }

@@ -152,6 +152,42 @@ class OwnCommandsTest {
     }
 
     @Test
+    void editConfigChangesNothingInAnotherClusterOrAfterAConflict() throws Exception {
+        CtlFixture fixture = newFixture();
+        assertThat(fixture.run(MEMBER, "", "edit-config", "other", "-s", "ttl=40", "--force")
+                        .stderr())
+                .contains("a member of the cluster bench, not of other");
+        List<Object> read = List.of(200, Map.of("ttl", 30));
+        fixture.answers(Map.of("GET /config", List.of(read, read, List.of(200, Map.of("ttl", 50)))));
+        assertThat(fixture.run(MEMBER, "", "edit-config", "-s", "ttl=40", "--force")
+                        .stderr())
+                .contains("concurrent changes");
+        assertThat(fixture.requests).noneMatch(request -> request.contains("PATCH"));
+    }
+
+    @Test
+    void editConfigWarnsOfAValueThatTheAgentsReject() throws Exception {
+        assertThat(newFixture()
+                        .run("", "edit-config", "bench", "-s", "ttl=40s", "--force")
+                        .stderr())
+                .contains("keep their previous timers", "ttl is '40s'");
+    }
+
+    @Test
+    void reinitWithWaitFailsIfTheCloneDoes() throws Exception {
+        CtlFixture fixture = newFixture();
+        fixture.answers(Map.of(
+                "POST /reinitialize", List.of(200, "reinitialize started"),
+                "GET /patroni", List.of(200, Map.of("state", "stopped"))));
+
+        CtlInProcess.Result result = fixture.run("", "reinit", "bench", "n1", "--force", "--wait");
+
+        assertThat(result.stdout()).doesNotContain("completed on");
+        assertThat(result.stderr()).contains("PostgreSQL has not started on n1");
+        assertThat(result.exit()).isOne();
+    }
+
+    @Test
     void editConfigReadsAYamlFile(@TempDir Path directory) throws IOException {
         Path file = Files.writeString(directory.resolve("change.yml"), "ttl: 40\nslots: null\n");
         assertThat(ConfigFileReader.read(file)).containsEntry("ttl", 40).containsEntry("slots", null);

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.launcher.ctl.client.MemberApi.Answer;
@@ -65,6 +66,10 @@ final class ApiCluster implements Cluster {
     /** Returns the dynamic configuration, or empty if there is none, which a member reports as status 502. */
     @Override
     public Optional<SharedConfig> config() throws CtlException {
+        if (expectedScope.isPresent()) {
+            // Fails if the member belongs to another cluster.
+            state();
+        }
         Answer answer = get("/config");
         return answer.status() == 502 ? Optional.empty() : Optional.of(new SharedConfig(getJsonObject("/config"), ""));
     }
@@ -107,9 +112,13 @@ final class ApiCluster implements Cluster {
     /** Sends only the changed keys, so that concurrent changes to other keys are preserved. */
     @Override
     public boolean updateConfig(SharedConfig seen, Map<String, Object> next) throws CtlException {
+        Map<String, Object> patch = difference(seen.document(), next);
+        // The user may have spent a long time in the editor.
+        if (overlap(patch, difference(seen.document(), getJsonObject("/config")))) {
+            return false;
+        }
         try {
-            Answer answer = api.send(
-                    "PATCH", url + "/config", Optional.of(difference(seen.document(), next)), MemberApi.SHORT_TIMEOUT);
+            Answer answer = api.send("PATCH", url + "/config", Optional.of(patch), MemberApi.SHORT_TIMEOUT);
             if (answer.isOk() || answer.status() == 409) {
                 return answer.isOk();
             }
@@ -118,6 +127,13 @@ final class ApiCluster implements Cluster {
             throw new CtlException("the configuration may or may not have been changed, because " + url
                     + " did not answer (" + FailureMessages.of(e) + "): check it with show-config");
         }
+    }
+
+    private static boolean overlap(@Nullable Object one, @Nullable Object other) {
+        return one instanceof Map<?, ?> first && other instanceof Map<?, ?> second
+                ? first.keySet().stream()
+                        .anyMatch(key -> second.containsKey(key) && overlap(first.get(key), second.get(key)))
+                : !Objects.equals(one, other);
     }
 
     /** Returns the PATCH body that turns {@code before} into {@code after}. A null value removes its key. */
