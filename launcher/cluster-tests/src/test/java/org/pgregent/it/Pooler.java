@@ -46,7 +46,7 @@ public final class Pooler implements AutoCloseable {
     private final Path directory;
     private final int port = FreePorts.take(1).get(0);
     private final List<String> command;
-    private Process process;
+    private final List<Process> processes = new ArrayList<>();
 
     /** Starts a pooler that all agents manage, and that connects through HAProxy. Call this before starting the agents. */
     public static Pooler before(Haproxy haproxy, ClusterHarness harness) throws Exception {
@@ -90,10 +90,18 @@ public final class Pooler implements AutoCloseable {
     }
 
     void start() throws IOException {
-        process = new ProcessBuilder(command)
+        processes.add(new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .redirectOutput(directory.resolve("pgbouncer.log").toFile())
-                .start();
+                .start());
+    }
+
+    void restartAsProcesses(int count) throws IOException {
+        kill();
+        configure("so_reuseport = 1\nunix_socket_dir =\ndefault_pool_size = 30");
+        for (int i = 0; i < count; i++) {
+            start();
+        }
     }
 
     private String console(String host) {
@@ -228,7 +236,7 @@ public final class Pooler implements AutoCloseable {
     /** Overwrites the databases file and reloads PgBouncer, as a configuration management tool would. */
     void deploy(String databases) throws IOException, InterruptedException {
         Files.writeString(directory.resolve("databases.ini"), databases);
-        ClusterHarness.signal("HUP", process.pid());
+        ClusterHarness.signal("HUP", processes.get(0).pid());
     }
 
     String databases() throws IOException {
@@ -236,7 +244,8 @@ public final class Pooler implements AutoCloseable {
     }
 
     void kill() {
-        process.destroyForcibly().onExit().join();
+        processes.forEach(process -> process.destroyForcibly().onExit().join());
+        processes.clear();
     }
 
     @Override

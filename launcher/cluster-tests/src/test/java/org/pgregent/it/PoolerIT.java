@@ -7,6 +7,8 @@ import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Tag;
@@ -228,20 +230,30 @@ public class PoolerIT {
         }
     }
 
+    /** After a drain has timed out, RESUME needs a new connection, which may reach another process. */
     @Test
-    void aConsoleWhosePortSeveralProcessesShareIsNotPaused() throws Exception {
+    void noProcessStaysPausedIfSeveralShareTheConsolesPort() throws Exception {
         try (ClusterHarness harness = cluster("pooler-reuseport", "off", 2);
                 Haproxy haproxy = Haproxy.inFrontOf(harness);
                 Pooler pooler = Pooler.before(haproxy, harness)) {
-            pooler.configure("so_reuseport = 1");
-            pooler.kill();
-            pooler.start();
+            pooler.restartAsProcesses(4);
             DemoNode leader = awaitCandidates(harness.started(), false);
-
-            assertThat(CtlProgram.viaDcs(leader, "", "switchover", "--check").stdout())
-                    .contains("In the way", "so_reuseport");
-            assertThat(requestSwitchover(leader)).contains("has not paused");
-            assertThat(pooler.log()).doesNotContain("PAUSE");
+            haproxy.awaitRoutes(leader, harness.nodesExcept(leader));
+            for (int round = 0; round < 2; round++) {
+                List<Connection> clients = new ArrayList<>();
+                for (int i = 0; i < 30; i++) {
+                    clients.add(pooler.connect());
+                    beginTransaction(clients.get(i));
+                }
+                assertThat(requestSwitchover(leader)).contains("did not drain");
+                for (Connection client : clients) {
+                    try (client) {
+                        client.commit();
+                        assertThat(beginTransaction(client)).isPositive();
+                        client.commit();
+                    }
+                }
+            }
         }
     }
 

@@ -8,14 +8,13 @@ import java.nio.file.Files;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.locks.LockSupport;
-import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Upstream;
@@ -44,6 +43,7 @@ final class PgBouncer implements AutoCloseable {
     private static final int TEST_LOGINS_IN_A_ROW = 8;
 
     private static final int RESUMES_BEFORE_EXIT = 4;
+    private static final int RESUMES_ON_SHARED_PORT = 64;
 
     private static final Duration PROMOTION_POLL = Duration.ofMillis(10);
     private static final long POLL_MILLIS = 20;
@@ -51,6 +51,7 @@ final class PgBouncer implements AutoCloseable {
 
     private final PoolerConfig config;
     private final Connections connections;
+    private final Supplier<Duration> drainTimeout;
     private final Runnable waker;
     private final Thread thread = new Thread(this::run, "pooler");
 
@@ -71,7 +72,8 @@ final class PgBouncer implements AutoCloseable {
     private int failedResumes;
     private String lastWarning = "";
 
-    PgBouncer(PoolerConfig config, Connections connections, Runnable waker) {
+    PgBouncer(PoolerConfig config, Connections connections, Supplier<Duration> drainTimeout, Runnable waker) {
+        this.drainTimeout = drainTimeout;
         this.config = config;
         this.connections = connections;
         this.waker = waker;
@@ -191,7 +193,11 @@ final class PgBouncer implements AutoCloseable {
 
     /** Keeps the connection from PAUSE to RESUME, because a login in between would prolong the clients' wait. */
     private void send(PoolerPlan plan, Optional<Upstream> newLeader) throws SQLException, InterruptedException {
-        Connection console = kept.isPresent() && !kept.get().isClosed() ? kept.get() : console();
+        boolean isKept = kept.isPresent() && !kept.get().isClosed();
+        if (!isKept && state.paused() && plan.pausesFor().isEmpty() && hasSharedPort()) {
+            resumeAllProcesses();
+        }
+        Connection console = isKept ? kept.get() : console();
         kept = Optional.empty();
         try (Statement statement = console.createStatement()) {
             if (plan.pausesFor().isPresent()) {
@@ -232,8 +238,8 @@ final class PgBouncer implements AutoCloseable {
     private void pause(PoolerPlan plan, Connection console, Statement statement)
             throws SQLException, InterruptedException {
         Connections.limit(console, Deadline.in(LOGIN_TIMEOUT));
-        requireOneProcess(statement);
-        awaitLogins(statement, () -> isCurrent(Optional.of(plan)));
+        // A login may hang, and most of the time is for the running transactions.
+        awaitLogins(statement, drainTimeout.get().dividedBy(4));
         synchronized (this) {
             if (!isCurrent(Optional.of(plan))) {
                 return;
@@ -259,20 +265,6 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
-    /** If several processes share the console's port, RESUME might not reach the one that was paused. */
-    private void requireOneProcess(Statement statement) throws SQLException {
-        try (ResultSet setting = statement.executeQuery("SHOW CONFIG")) {
-            while (setting.next()) {
-                if (setting.getString("key").equals("so_reuseport")
-                        && setting.getString("value").equals("1")
-                        && !config.console().address().host().startsWith("/")) {
-                    throw new SQLFeatureNotSupportedException(
-                            "it uses so_reuseport. List each of its processes in regent.poolers, with its own unix_socket_dir as the host");
-                }
-            }
-        }
-    }
-
     private static boolean hasServers(Statement statement, String column) throws SQLException {
         try (ResultSet pool = statement.executeQuery("SHOW POOLS")) {
             boolean found = false;
@@ -292,8 +284,7 @@ final class PgBouncer implements AutoCloseable {
                 }
                 // A drained pooler has no connections to the former primary.
                 if (directedTo.isPresent() && state.drainedFor().isEmpty()) {
-                    Deadline deadline = Deadline.in(LOGIN_TIMEOUT);
-                    awaitLogins(statement, () -> !deadline.hasPassed());
+                    awaitLogins(statement, LOGIN_TIMEOUT);
                     statement.execute("RECONNECT");
                 }
                 LOG.info(
@@ -315,9 +306,10 @@ final class PgBouncer implements AutoCloseable {
      * PAUSE and RECONNECT abort the pooler's logins to PostgreSQL. PgBouncer counts that as a failure, and does not
      * connect again for server_login_retry.
      */
-    private static void awaitLogins(Statement statement, BooleanSupplier mayWait)
-            throws SQLException, InterruptedException {
-        while (mayWait.getAsBoolean() && hasServers(statement, "sv_login")) {
+    private void awaitLogins(Statement statement, Duration most) throws SQLException, InterruptedException {
+        Deadline deadline = Deadline.in(most);
+        Optional<PoolerPlan> plan = wanted();
+        while (isCurrent(plan) && !deadline.hasPassed() && hasServers(statement, "sv_login")) {
             Thread.sleep(POLL_MILLIS);
         }
     }
@@ -342,8 +334,12 @@ final class PgBouncer implements AutoCloseable {
     private boolean awaitLeader(PoolerPlan plan) throws InterruptedException {
         long began = System.nanoTime();
         int needed = config.target().isPresent() ? TEST_LOGINS_IN_A_ROW : 1;
+        if (config.target().isPresent() && plan.hasSuccessor()) {
+            // Before the promotion, a login through HAProxy would reach the stopped primary and hang for a second.
+            testLogin(plan, Optional.empty()).ifPresent(why -> LOG.debug("Cannot wait for the promotion: {}", why));
+        }
         for (int inARow = 0; inARow < needed; ) {
-            Optional<String> failure = testLogin(plan);
+            Optional<String> failure = testLogin(plan, config.target());
             inARow = failure.isEmpty() ? inARow + 1 : 0;
             // The wait for a successor needs no limit of its own, because the plan changes when the drain expires.
             if (failure.isPresent() && !plan.hasSuccessor() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
@@ -358,14 +354,13 @@ final class PgBouncer implements AutoCloseable {
         return true;
     }
 
-    private Optional<String> testLogin(PoolerPlan plan) {
+    private Optional<String> testLogin(PoolerPlan plan, Optional<PoolerConfig.Server> balancer) {
         Upstream leader = plan.leader().orElseThrow();
-        Upstream at = config.target()
-                .map(PoolerConfig.Server::address)
+        Upstream at = balancer.map(PoolerConfig.Server::address)
                 .map(target -> new Upstream(leader.name(), target.host(), target.port(), leader.database()))
                 .orElse(leader);
         Optional<PoolerConfig.Server> ownLogin =
-                config.target().filter(target -> target.options().containsKey("user"));
+                balancer.filter(target -> target.options().containsKey("user"));
         Deadline deadline = Deadline.in(LOGIN_TIMEOUT);
         try (Connection connection = ownLogin.isPresent()
                         ? connections.to(ownLogin.get(), false, deadline)
@@ -377,7 +372,7 @@ final class PgBouncer implements AutoCloseable {
             while (!writable
                     && plan.hasSuccessor()
                     && !plan.standbyCluster()
-                    && config.target().isEmpty()
+                    && balancer.isEmpty()
                     && isCurrent(Optional.of(plan))) {
                 LockSupport.parkNanos(PROMOTION_POLL.toNanos());
                 writable = isWritable(statement);
@@ -398,7 +393,7 @@ final class PgBouncer implements AutoCloseable {
     Optional<String> problem() {
         return fileProblem().or(this::consoleProblem).or(() -> wanted().filter(
                         plan -> plan.leader().isPresent() && !plan.hasSuccessor())
-                .flatMap(this::testLogin)
+                .flatMap(plan -> testLogin(plan, config.target()))
                 .map(why -> "the test login for pooler " + config.console() + " fails: " + why));
     }
 
@@ -408,9 +403,8 @@ final class PgBouncer implements AutoCloseable {
 
     private Optional<String> consoleProblem() {
         try (Connection console = console();
-                Statement statement = console.createStatement()) {
-            requireOneProcess(statement);
-            ResultSet pool = statement.executeQuery("SHOW POOLS");
+                Statement statement = console.createStatement();
+                ResultSet pool = statement.executeQuery("SHOW POOLS")) {
             while (pool.next()) {
                 if (pool.getString("pool_mode").equals("session")
                         && !pool.getString("database").equals("pgbouncer")) {
@@ -422,6 +416,32 @@ final class PgBouncer implements AutoCloseable {
             return Optional.empty();
         } catch (SQLException e) {
             return Optional.of(failure(e));
+        }
+    }
+
+    private boolean hasSharedPort() throws SQLException {
+        try (Connection console = console();
+                Statement statement = console.createStatement();
+                ResultSet setting = statement.executeQuery("SHOW CONFIG")) {
+            boolean shared = false;
+            while (setting.next()) {
+                shared |= setting.getString("key").equals("so_reuseport")
+                        && setting.getString("value").equals("1");
+            }
+            return shared && !config.console().address().host().startsWith("/");
+        }
+    }
+
+    /** The kernel gives each connection to any of the processes that share a port, so try until the paused one is hit. */
+    private void resumeAllProcesses() throws SQLException {
+        LOG.warn(
+                "Pooler {} uses so_reuseport. If it has several processes, list each in regent.poolers, with its unix_socket_dir as the host",
+                config.console());
+        for (int i = 0; i < RESUMES_ON_SHARED_PORT; i++) {
+            try (Connection console = console();
+                    Statement statement = console.createStatement()) {
+                execute(statement, "RESUME", "not paused");
+            }
         }
     }
 
@@ -443,7 +463,7 @@ final class PgBouncer implements AutoCloseable {
                 .formatted(
                         config.console(),
                         Connections.oneLine(e),
-                        e.getCause() instanceof IOException || e instanceof SQLFeatureNotSupportedException
+                        e.getCause() instanceof IOException
                                 ? ""
                                 : ". Check the password in regent.poolers, and admin_users in pgbouncer.ini");
     }

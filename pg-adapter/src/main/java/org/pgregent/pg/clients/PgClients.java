@@ -51,8 +51,8 @@ public final class PgClients implements Clients, AutoCloseable {
                     .toList();
             poolers.keySet().retainAll(settings.poolers());
             settings.poolers()
-                    .forEach(config ->
-                            poolers.computeIfAbsent(config, added -> new PgBouncer(added, connections, waker)));
+                    .forEach(config -> poolers.computeIfAbsent(
+                            config, added -> new PgBouncer(added, connections, this::drainTimeout, waker)));
         }
         removed.forEach(PgBouncer::close);
         waker.run();
