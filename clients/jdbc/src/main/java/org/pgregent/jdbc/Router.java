@@ -117,7 +117,7 @@ final class Router {
     /** After a reset of the server's machine, nothing closes a socket that is waiting for a response. */
     boolean hasRestarted(Session session) {
         Probe probe = servers.probes().get(session.address);
-        return probe != null && probe.serverStart() > session.serverStart;
+        return !standbys && probe != null && probe.serverStart() > session.serverStart;
     }
 
     /** Returns a counter of broken connections. When it changes, idle connections may be broken too. */

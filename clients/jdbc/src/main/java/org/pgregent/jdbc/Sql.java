@@ -72,7 +72,7 @@ record Sql(
         Set<String> custom = new HashSet<>(customSettings);
         custom.addAll(other.customSettings);
         return new Sql(
-                mayCommit || other.mayCommit,
+                mayCommit || other.mayCommit || isRollback || other.isRollback,
                 false,
                 mayChangeSession || other.mayChangeSession,
                 custom,

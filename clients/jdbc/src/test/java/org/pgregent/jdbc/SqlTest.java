@@ -69,6 +69,8 @@ class SqlTest {
     void aRollbackToASavepointDoesNotEndTheTransaction() {
         assertThat(Sql.of("rollback;").isRollback()).isTrue();
         assertThat(Sql.of("rollback; ").mayCommit()).isFalse();
+        assertThat(Sql.of("rollback").and(Sql.of("insert into t values (1)")).mayCommit())
+                .isTrue();
         assertThat(Sql.of("rollback to savepoint a").isRollback()).isFalse();
     }
 }

@@ -15,7 +15,7 @@ public record HostPort(String host, int port) {
     private static final Set<String> WILDCARDS = Set.of("", "*", "0.0.0.0", "::");
 
     /** Kubernetes manifests build {@code $(POD_IP):5432}, which has no brackets on an IPv6 network. */
-    private static final String IPV6_WITH_PORT = "\\[.*]:.*|(.*::.*|([^:]+:){7}[^:]+):\\d+";
+    private static final String IPV6_WITH_PORT = "\\[.*]:.*|(.*::.*|([^:]+:){7}[^:]+):\\d{4,5}";
 
     /**
      * Parses {@code host}, {@code host:port}, {@code [address]} or {@code [address]:port}. The last colon outside
@@ -35,7 +35,8 @@ public record HostPort(String host, int port) {
 
     /**
      * Parses like {@link #parse}, except that the host may be empty, as in {@code :8008}, and that an IPv6 address
-     * without brackets, such as {@code ::1}, has no port if no complete address precedes its last colon.
+     * without brackets, such as {@code ::1}, has a port only if that has four or five digits and follows a
+     * complete address.
      *
      * @param defaultPort used if the text has no port; a negative value makes the port mandatory
      * @return empty if the port is not a number from 1 to 65535

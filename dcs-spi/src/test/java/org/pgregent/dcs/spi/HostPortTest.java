@@ -28,9 +28,9 @@ class HostPortTest {
 
     @Test
     void theLastColonOfAnIpv6AddressWithoutBracketsIntroducesThePort() {
-        for (String host : List.of("::", "::1", "fd00:10:244::7", "1:2:3:4:5:6:7:8")) {
-            assertThat(HostPort.parse(host + ":7", 5)).isEqualTo(new HostPort(host, 7));
-            assertThat(HostPort.parseLenient(host + ":7", 5)).contains(new HostPort(host, 7));
+        for (String host : List.of("::", "::1", "fd00::1:10", "1:2:3:4:5:6:7:8")) {
+            assertThat(HostPort.parse(host + ":5432", 5)).isEqualTo(new HostPort(host, 5432));
+            assertThat(HostPort.parseLenient(host + ":5432", 5)).contains(new HostPort(host, 5432));
             assertThat(HostPort.parseLenient(host, 5)).contains(new HostPort(host, 5));
         }
     }
