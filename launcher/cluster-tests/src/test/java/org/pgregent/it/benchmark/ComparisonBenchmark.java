@@ -360,7 +360,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
                     ProcessProfile.cpuSeconds(process(node).pid());
             double named = seconds.values().stream().mapToDouble(part -> part).sum();
             double own = process(node).info().totalCpuDuration().orElseThrow().toMillis() / 1000.0;
-            seconds.put("other threads", own - named);
+            seconds.put("etcd client and other threads", own - named);
             seconds.put("guard", cpuTime(node).toMillis() / 1000.0 - own);
             return seconds;
         }

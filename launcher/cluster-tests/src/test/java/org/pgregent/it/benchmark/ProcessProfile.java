@@ -11,11 +11,10 @@ import java.util.stream.Stream;
 /** Reads from /proc what an agent's CPU time and memory are used for. */
 final class ProcessProfile {
 
-    /** Patterns of thread names, which Linux cuts to 15 characters. */
+    /** Patterns of thread names, which Linux cuts to 15 characters. Pools are left out, because their threads exit. */
     private static final Map<String, String> THREADS = Map.of(
             "C1 .*", "JIT compiler",
             "VM .*|Service Thread|Monitor Deflati", "JVM housekeeping and garbage collection",
-            "vert.*|grpc.*|j?etcd.*", "etcd client",
             "postgres-probe|postmaster-watc|commit-watch", "watching PostgreSQL",
             "java", "HA loop");
 
