@@ -257,6 +257,11 @@ public final class Agent implements AutoCloseable {
         return budget.end(failsafe.sleep(capSleepAtLease(sleep, decision, now)));
     }
 
+    /** Returns the dynamic configuration that is in effect. Only the HA loop's thread may call this. */
+    public DynamicConfig dynamicConfig() {
+        return config;
+    }
+
     /** Lets this node answer failsafe requests before the first {@link #step}, using a saved cluster state. */
     public void prepareForFailsafeRequests(ClusterView lastKnown) {
         board.remember(lastKnown);

@@ -49,6 +49,8 @@ class SettingsBadDaysIT extends SharedCluster {
 
         overwrite("config", Json.spaced(invalid));
         harness.await("pause mode", () -> harness.getJson(standby, "/patroni").containsKey("pause"));
+        Path saved = standby.dataDir().resolve("patroni.dynamic.json");
+        harness.await("pause in " + saved, () -> Files.readString(saved).contains("pause"));
         invalid.remove("pause");
         overwrite("config", Json.spaced(invalid));
         harness.await("the end of pause mode", () -> !harness.getJson(standby, "/patroni")

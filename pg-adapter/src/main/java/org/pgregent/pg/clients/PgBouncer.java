@@ -195,7 +195,7 @@ final class PgBouncer implements AutoCloseable {
     private void send(PoolerPlan plan, Optional<Upstream> newLeader) throws SQLException, InterruptedException {
         boolean isKept = kept.isPresent() && !kept.get().isClosed();
         if (!isKept && state.paused() && plan.pausesFor().isEmpty() && hasSharedPort()) {
-            resumeAllProcesses();
+            resumeAllProcesses(newLeader.isPresent() && config.databasesFile().isPresent());
         }
         Connection console = isKept ? kept.get() : console();
         kept = Optional.empty();
@@ -433,13 +433,16 @@ final class PgBouncer implements AutoCloseable {
     }
 
     /** The kernel gives each connection to any of the processes that share a port, so try until the paused one is hit. */
-    private void resumeAllProcesses() throws SQLException {
+    private void resumeAllProcesses(boolean reload) throws SQLException {
         LOG.warn(
                 "Pooler {} uses so_reuseport. If it has several processes, list each in regent.poolers, with its unix_socket_dir as the host",
                 config.console());
         for (int i = 0; i < RESUMES_ON_SHARED_PORT; i++) {
             try (Connection console = console();
                     Statement statement = console.createStatement()) {
+                if (reload) {
+                    statement.execute("RELOAD");
+                }
                 execute(statement, "RESUME", "not paused");
             }
         }

@@ -12,7 +12,7 @@ import java.util.Set;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.PostgresView.DataDir;
-import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.DynamicConfig;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -45,10 +45,10 @@ public final class DynamicConfigFile {
     }
 
     /**
-     * Saves the dynamic configuration if it changed and the data directory is valid. A failure is only logged, because
+     * Saves the configuration in effect if it changed and the data directory is valid. A failure is only logged, because
      * the running agent does not need the file.
      */
-    void save(StatusBoard.Cycle cycle) {
+    void save(StatusBoard.Cycle cycle, DynamicConfig inEffect) {
         if (cycle.node()
                 .runningTask()
                 .filter(task -> task.kind().acceptsNoClients())
@@ -58,9 +58,8 @@ public final class DynamicConfigFile {
         }
         Optional<Map<String, Object>> now = cycle.cluster()
                 .config()
-                .filter(config -> Settings.rejectionReason(config.value()).isEmpty())
-                .map(config -> config.value().document())
-                .filter(document -> !document.isEmpty());
+                .filter(config -> !config.value().document().isEmpty())
+                .map(config -> inEffect.document());
         if (now.isEmpty()
                 || now.equals(written)
                 || cycle.node().postgres().dataDir() != DataDir.PRESENT

@@ -233,7 +233,7 @@ final class Wiring extends AbstractModule {
                         waker));
         agent.statusBoard()
                 .onCycle(cycle -> guard.onCycle(cycle.settings(), cycle.node().mayBeWritable()));
-        agent.statusBoard().onCycle(cached::save);
+        agent.statusBoard().onCycle(cycle -> cached.save(cycle, agent.dynamicConfig()));
         agent.statusBoard().onCycle(postmaster::save);
         agent.statusBoard().onCycle(new ClusterConfigHints()::onCycle);
         agent.statusBoard().onCycle(services::onCycle);

@@ -47,7 +47,7 @@ final class ReinitCommand extends CtlCommand {
     @Option(names = "--from-leader", description = "Clone from the leader, even if another source is configured.")
     private boolean fromLeader;
 
-    @Option(names = "--wait", description = "Wait until PostgreSQL starts on the new clone, and fail if it does not.")
+    @Option(names = "--wait", description = "Wait until PostgreSQL starts, and fail if it stays stopped.")
     private boolean wait;
 
     @Override

@@ -91,7 +91,7 @@ public final class CtlFixture implements MemberApi {
         Map<String, Object> status = new LinkedHashMap<>();
         status.put("server_version", 180006);
         view.initialize().ifPresent(id -> status.put("database_system_identifier", id.value()));
-        status.put("patroni", Map.of("version", "4.1.5"));
+        status.put("patroni", Map.of("version", "4.1.5", "scope", "bench"));
         answers.put("GET /patroni", List.of(200, status));
         return this;
     }

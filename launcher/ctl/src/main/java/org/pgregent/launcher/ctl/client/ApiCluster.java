@@ -52,10 +52,7 @@ final class ApiCluster implements Cluster {
         Map<String, Object> document = getJsonObject("/cluster");
         Map<String, Object> node = getJsonObject("/patroni");
         String scope = String.valueOf(document.getOrDefault("scope", expectedScope.orElse("")));
-        if (expectedScope.isPresent() && !expectedScope.get().equals(scope)) {
-            throw new CtlException(url + " is a member of the cluster " + scope + ", not of " + expectedScope.get()
-                    + ": omit the cluster name, or point --api-url at a member of that cluster");
-        }
+        requireScope(scope);
         return ClusterState.of(
                 scope,
                 Optional.empty(),
@@ -63,12 +60,21 @@ final class ApiCluster implements Cluster {
                 document);
     }
 
+    private void requireScope(String scope) throws CtlException {
+        if (expectedScope.isPresent() && !expectedScope.get().equals(scope)) {
+            throw new CtlException(url + " is a member of the cluster " + scope + ", not of " + expectedScope.get()
+                    + ": omit the cluster name, or point --api-url at a member of that cluster");
+        }
+    }
+
     /** Returns the dynamic configuration, or empty if there is none, which a member reports as status 502. */
     @Override
     public Optional<SharedConfig> config() throws CtlException {
-        if (expectedScope.isPresent()) {
-            // Fails if the member belongs to another cluster.
-            state();
+        // Unlike /cluster, /patroni needs no DCS.
+        if (expectedScope.isPresent()
+                && Json.object(get("/patroni").body()).orElse(Map.of()).get("patroni") instanceof Map<?, ?> agent
+                && agent.get("scope") instanceof String scope) {
+            requireScope(scope);
         }
         Answer answer = get("/config");
         return answer.status() == 502 ? Optional.empty() : Optional.of(new SharedConfig(getJsonObject("/config"), ""));
