@@ -11,8 +11,8 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.PostgresView.DataDir;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
