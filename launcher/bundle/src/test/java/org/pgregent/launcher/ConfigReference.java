@@ -107,7 +107,8 @@ final class ConfigReference {
 
             **Every node drops inactive slots, physical or logical, that neither belong to a member nor are listed here**, because such a
             slot retains WAL until the disk is full. This includes the slot of a briefly disconnected subscriber, so list that slot in
-            `ignore_slots`. No slot is dropped in maintenance mode (pause). Temporary slots and the primary's failover slots are
+            `slots` or `ignore_slots`. An ignored slot is not advanced either: after a switchover, drop it on the former primary,
+            where it would retain WAL forever. No slot is dropped in maintenance mode (pause). Temporary slots and the primary's failover slots are
             never dropped. With `use_slots: false`, only members' slots are dropped, and no permanent slots are created.
             """;
 
