@@ -305,14 +305,21 @@ public final class Agent implements AutoCloseable {
             return clusterReader.read(budget.nextTimeout());
         }
         ClusterView cluster = known.orElseGet(() -> clusterReader.read(timeout));
-        // If the read has failed, this is the last known leader.
-        if (extend && cluster.isLeader(local.name())) {
+        // If the read has failed, this is the last known leader. After a primary has taken its deleted key again, the
+        // agent goes by the lease, so the guard must not keep its earlier deadline.
+        if (extend && cluster.isLeader(local.name()) || !leading && isKeyOnLease(cluster) && guard.isArmed()) {
             guard.arm();
         } else if (extend) {
             budget.endBy(
                     guard.acknowledged().writeRight(lease.view().writeRight().times()));
         }
         return cluster;
+    }
+
+    private boolean isKeyOnLease(ClusterView cluster) {
+        return cluster.reachable()
+                && cluster.isLeader(local.name())
+                && cluster.leader().orElseThrow().leaseId().equals(lease.view().id());
     }
 
     /** Whether the leader key was attached to this node's current lease when the DCS last answered. */

@@ -102,6 +102,25 @@ public final class FormerPrimary {
     }
 
     /**
+     * Delays the election while a member is starting, if the DCS has lost its data. The /sync key and the last leader's
+     * position are then gone, so only a comparison can bar a standby that is far behind, and such a standby is often the
+     * first to accept connections. The wait lasts for primary_start_timeout after that of {@link #checkDcsDataLoss}.
+     */
+    static Optional<String> checkStartingMembers(Situation s) {
+        Duration limit = s.settings().ttl().plus(s.settings().startTimeout());
+        if (s.cluster().status().isPresent() || s.inStandbyCluster() || leaderlessFor(s).compareTo(limit) > 0) {
+            return Optional.empty();
+        }
+        return s.cluster().members().stream()
+                .filter(m -> !m.name().equals(s.me()) && m.hasData() && !m.tags().noFailover())
+                .filter(m -> m.state().equals("starting") || m.state().equals("stopped"))
+                .findFirst()
+                .map(m ->
+                        "the DCS has no /status key, and %s is starting and may have more WAL: delaying the election for up to primary_start_timeout; 'regentctl failover' promotes a node at once"
+                                .formatted(m.name()));
+    }
+
+    /**
      * Detects a member that follows a primary outside this DCS. Example: n3 streams from n2, and n2 from n1, which is
      * the leader in another DCS. n3 learns of n1 only from the member key of n2.
      */

@@ -31,6 +31,7 @@ public final class Race {
         return firstVerdict(
                 () -> lost(Eligibility.objection(me(s), s.cluster(), s.settings())),
                 () -> wait(FormerPrimary.checkDcsDataLoss(s), SOON),
+                () -> wait(FormerPrimary.checkStartingMembers(s), SOON),
                 () -> wait(FormerPrimary.mayComeBack(s).filter(why -> promotes), SOON),
                 () -> wait(FormerPrimary.stillSendsWal(s).filter(why -> promotes), SOON),
                 () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(200)),
@@ -44,6 +45,7 @@ public final class Race {
         return firstVerdict(
                 () -> lost(Eligibility.checkTimeline(me(s), s.cluster(), s.settings())),
                 () -> wait(FormerPrimary.checkDcsDataLoss(s), SOON),
+                () -> wait(FormerPrimary.checkStartingMembers(s).filter(why -> !s.isFailoverCandidate()), SOON),
                 () -> wait(FormerPrimary.mayReturnAfterAnOutage(s), SOON),
                 () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(100)),
                 () -> lostTo(FormerPrimary.checkStillPrimary(s)),

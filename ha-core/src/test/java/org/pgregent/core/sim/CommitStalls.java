@@ -27,7 +27,7 @@ final class CommitStalls {
     void check(SimNode primary) {
         PgServer pg = primary.postgres();
         long now = cluster.scheduler().now();
-        if (pg.sync.acknowledged() != acknowledged || awaited <= acknowledged) {
+        if (pg.sync.acknowledged() != acknowledged || awaited <= acknowledged || !pg.sync.hasWaitingCommit()) {
             acknowledged = pg.sync.acknowledged();
             awaited = pg.wal.lsn();
             since = now;

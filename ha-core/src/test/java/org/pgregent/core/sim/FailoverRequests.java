@@ -44,6 +44,7 @@ final class FailoverRequests {
     private final TreeMap<String, Long> named = new TreeMap<>();
     private final TreeMap<String, Long> leadersToReplace = new TreeMap<>();
     private final TreeMap<String, Long> forced = new TreeMap<>();
+    private final TreeMap<String, Long> withoutMemberKeyAt = new TreeMap<>();
     private long changedAt = -1000 * SECOND;
     private Optional<Release> pending = Optional.empty();
 
@@ -241,9 +242,10 @@ final class FailoverRequests {
 
     /**
      * Checks that a successor has all WAL of a leader that released its key for a switchover or a clean agent shutdown.
+     * A write that the DCS has delayed may have been sent, at {@code sentAt}, before the shutdown began.
      */
-    void released(SimNode old) {
-        boolean shuttingDown = old.shutsDownWithSuccessor();
+    void released(SimNode old, long sentAt) {
+        boolean shuttingDown = old.shutsDownWithSuccessor(sentAt);
         boolean wrote = WRITERS.contains(old.postgres().control);
         // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a
         // successor, because the /sync key protects the acknowledged commits. Skip the check in that case.
@@ -321,9 +323,8 @@ final class FailoverRequests {
             PgServer pg = other.postgres();
             // A candidate whose lease has expired is no member, and the others cannot learn its address.
             boolean available = other.name().equals(candidate.get())
-                    && cluster.dcs()
-                            .text(SimCluster.BASE + "/members/" + other.name())
-                            .isPresent()
+                    && cluster.dcs().member(other.name()).isPresent()
+                    && sentAt - withoutMemberKeyAt.getOrDefault(other.name(), 0L) > SETTLED
                     && !other.isForbidden()
                     && !pg.isUnreadable()
                     && cluster.scheduler().now() - Math.max(pg.unresponsiveUntil, pg.rejectsUntil) > SETTLED
@@ -393,6 +394,11 @@ final class FailoverRequests {
      * only to runs whose faults are harmless, such as clean restarts.
      */
     void check() {
+        for (SimNode node : cluster.nodes()) {
+            if (cluster.dcs().member(node.name()).isEmpty()) {
+                withoutMemberKeyAt.put(node.name(), cluster.scheduler().now());
+            }
+        }
         boolean late = pending.map(p -> age(p) > cluster.setup().ttl().toNanos() + 60 * SECOND)
                 .orElse(false);
         if (late

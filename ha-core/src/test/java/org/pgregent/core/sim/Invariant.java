@@ -23,6 +23,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String UNIQUE_TIMELINE = "unique-timeline-numbers";
     static final String ONLY_LEADER_WRITES = "only-the-leader-writes-cluster-keys";
     static final String BEST_CANDIDATE = "most-advanced-standby-is-elected";
+    static final String AWAITS_STARTING_MEMBERS = "election-after-data-loss-awaits-starting-members";
     static final String ONE_CLUSTER = "one-system-identifier";
     static final String DATA_KEPT = "no-unrequested-data-removal";
     static final String NO_PROMOTION_IN_PAUSE = "no-automatic-promotion-in-pause";

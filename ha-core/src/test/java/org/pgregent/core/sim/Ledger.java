@@ -20,7 +20,7 @@ final class Ledger {
      */
     private static final long RECENT_NANOS = 5_000_000_000L;
 
-    private record Seen(long at, String node, Point wal, boolean eligible) {}
+    private record Seen(long at, String node, Point wal, boolean eligible, boolean starting) {}
 
     private final SimCluster cluster;
     private final DataLossCheck losses;
@@ -388,8 +388,9 @@ final class Ledger {
         if (write.key().equals("leader")) {
             SimNode writer = cluster.node(write.writer());
             if (write.value().isEmpty()) {
-                cluster.failoverRequests().released(writer);
+                cluster.failoverRequests().released(writer, write.sentAt());
             } else if (!holder) {
+                checkStartingMembers(writer, write.sentAt());
                 cluster.failoverRequests().taken(writer, write.sentAt());
             }
         }
@@ -431,6 +432,7 @@ final class Ledger {
         List<Seen> all = new ArrayList<>(cluster.nodes().size());
         for (SimNode node : cluster.nodes()) {
             PgServer pg = node.postgres();
+            Optional<String> key = cluster.dcs().member(node.name());
             all.add(new Seen(
                     now,
                     node.name(),
@@ -441,11 +443,42 @@ final class Ledger {
                             && !pg.isUnreadable()
                             && !cluster.failsafe().isOutside(node)
                             && node.isAgentResponsive()
-                            && cluster.dcs().member(node.name()).isPresent()));
+                            && key.isPresent(),
+                    key.filter(text -> text.contains("\"starting\"")).isPresent()));
         }
         recentStates.addLast(all);
         while (now - recentStates.peekFirst().get(0).at() > RECENT_NANOS) {
             recentStates.removeFirst();
+        }
+    }
+
+    /**
+     * Checks that, soon after the DCS has lost its data, a standby does not acquire the leader key while a member with
+     * more WAL is visibly starting.
+     */
+    private void checkStartingMembers(SimNode node, long sentAt) {
+        long now = cluster.scheduler().now();
+        if (!cluster.faults().mistakes().wipedSince(60_000_000_000L)
+                || cluster.dcs().text(SimCluster.BASE + "/status").isPresent()
+                || !node.postgres().isReplica()
+                || cluster.failoverRequests().failedOverTo(node)
+                || cluster.otherSite().isMoving()
+                // The node may have read the member keys before the recorded period.
+                || now - sentAt > RECENT_NANOS / 5
+                || node.upNanos() < RECENT_NANOS) {
+            return;
+        }
+        for (SimNode other : cluster.nodes()) {
+            Point theirs = other.postgres().wal;
+            if (recentStates.stream().allMatch(seen -> seen.get(other.index()).starting())
+                    && !other.isForbidden()
+                    && theirs != null
+                    && !theirs.isPrefixOf(node.postgres().wal)) {
+                cluster.violated(
+                        Invariant.AWAITS_STARTING_MEMBERS,
+                        "%s at %s acquired the leader key while %s at %s is starting"
+                                .formatted(node.name(), node.postgres().wal, other.name(), theirs));
+            }
         }
     }
 

@@ -36,6 +36,7 @@ final class Liveness {
 
     private final SimCluster cluster;
     private long disturbedAt;
+    private long faultAt;
     private long suspendedUntil;
     private long primaryAt;
     private long dcsRoundTrip;
@@ -51,6 +52,7 @@ final class Liveness {
      */
     void disturbed() {
         disturbedAt = cluster.scheduler().now();
+        faultAt = disturbedAt;
     }
 
     /**
@@ -109,6 +111,8 @@ final class Liveness {
         }
         if (cluster.primary().isPresent()) {
             primaryAt = now;
+        } else if (awaitsStartingMember()) {
+            disturbedAt = now;
         }
         if (now - primaryAt <= PLANNED + ROUND_TRIPS * slowRoundTrip() || now - disturbedAt <= allowed()) {
             return;
@@ -172,6 +176,22 @@ final class Liveness {
                 && (living.stream().noneMatch(node -> couldReplace(node, pg))
                         || cluster.syncGuarantee().isActive()
                                 && !cluster.syncGuarantee().canElect(living));
+    }
+
+    /**
+     * Returns whether the election may still wait for a member that is starting, because the DCS has lost its data. Each
+     * agent waits for up to ttl plus {@code primary_start_timeout} after it has found that there is no leader.
+     */
+    private boolean awaitsStartingMember() {
+        long limit = cluster.operator().longestTtl().toNanos() + Setup.PRIMARY_START_TIMEOUT * SECOND;
+        if (cluster.dcs().holder().isPresent()
+                || cluster.dcs().text(SimCluster.BASE + "/status").isPresent()
+                || cluster.scheduler().now() - Math.max(faultAt, primaryAt) > limit) {
+            return false;
+        }
+        return cluster.nodes().stream()
+                .flatMap(node -> cluster.dcs().member(node.name()).stream())
+                .anyMatch(key -> key.contains("\"starting\"") || key.contains("\"stopped\"") && !key.contains("uninitialized"));
     }
 
     /**

@@ -34,6 +34,7 @@ final class PgSync {
     private final List<Former> former = new ArrayList<>();
     private final TreeMap<String, Integer> pids = new TreeMap<>();
     private final TreeMap<String, Reply> replies = new TreeMap<>();
+    private Branch.Point lastFullyAcknowledged;
     private int lastPid;
 
     /**
@@ -151,6 +152,12 @@ final class PgSync {
         return highest;
     }
 
+    /** Returns whether a commit waits. One that has been acknowledged does not wait again if its standby disconnects. */
+    boolean hasWaitingCommit() {
+        PgServer pg = node.postgres();
+        return pg.acceptsWrites() && acknowledged() < pg.wal.lsn() && !pg.wal.equals(lastFullyAcknowledged);
+    }
+
     private long acknowledged(StandbyNames names) {
         PgServer pg = node.postgres();
         if (names.isEmpty()) {
@@ -220,7 +227,11 @@ final class PgSync {
                     || seesResets && cluster.faults().isOn()
                     || cluster.replication().reaches(node, standby) && !standby.isFrozen();
         });
-        node.postgres().connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));
+        PgServer pg = node.postgres();
+        pg.connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));
+        if (pg.acceptsWrites() && !hasWaitingCommit()) {
+            lastFullyAcknowledged = pg.wal;
+        }
     }
 
     void terminateSenders(List<Integer> senders) {
@@ -241,7 +252,7 @@ final class PgSync {
                     new Lsn(reply.lsn()))));
             foreign.ifPresent(name -> senders.add(new Sender(FOREIGN_PID, name, Optional.empty(), end, end)));
         }
-        int waiting = answers && pg.acceptsWrites() && acknowledged() < pg.wal.lsn() ? 1 : 0;
+        int waiting = answers && hasWaitingCommit() ? 1 : 0;
         return new SyncState(
                 pg.reportsPosition() ? shown : StandbyNames.NONE,
                 senders,

@@ -114,10 +114,14 @@ final class Replication {
         }
     }
 
-    /** Restores the primary's completed WAL segments on a standby with the {@code nostream} tag. */
+    /**
+     * Restores the primary's completed WAL segments on a standby with the {@code nostream} tag. In a standby cluster,
+     * the primary is the other site.
+     */
     private void readArchive(SimNode node) {
         PgServer standby = node.postgres();
         cluster.primary()
+                .or(() -> cluster.otherSite().server().filter(site -> cluster.otherSite().isPrimary()))
                 .map(SimNode::postgres)
                 .filter(primary -> primary.systemId.equals(standby.systemId) && !node.isFrozen() && !standby.diskFull())
                 .map(primary -> primary.wal.backTo(primary.wal.lsn() / ARCHIVED_BYTES * ARCHIVED_BYTES))

@@ -332,9 +332,9 @@ final class SimNode {
         return agent.map(SimAgent::handsOver).orElse(false);
     }
 
-    /** Returns whether the agent is shutting down while another member could become leader. */
-    boolean shutsDownWithSuccessor() {
-        return agent.map(SimAgent::shutsDownWithSuccessor).orElse(false);
+    /** Returns whether the agent has been shutting down since that time, while another member could become leader. */
+    boolean shutsDownWithSuccessor(long since) {
+        return shutDownAt <= since && agent.map(SimAgent::shutsDownWithSuccessor).orElse(false);
     }
 
     void heal() {

@@ -8,6 +8,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.core.model.NodeRequest;
+import org.pgregent.core.model.RestartRequest;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
@@ -91,6 +93,62 @@ class SlowDcsTest {
 
             cluster.faults().slowDcs(800 * MILLI, 120 * SECOND);
             cluster.scheduler().runUntil(120 * SECOND);
+
+            assertThat(primary.postgres().acceptsWrites()).isFalse();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    /**
+     * The primary takes its deleted key again and replies to an operator's request, and then the DCS stops answering. The
+     * agent goes by its lease, so the guard must have that deadline too. Regression test for seed 1257007005.
+     */
+    @Test
+    void aPrimaryThatHasRetakenItsDeletedKeyIsStoppedBeforeTheGuardActs() {
+        Mutant retakesKey = Mutant.ports(
+                "retakes-key",
+                "",
+                "",
+                (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingDcs(ports.dcs()) {
+                    private boolean deleted;
+
+                    @Override
+                    public boolean renew(Lease lease, Duration timeout) throws DcsException {
+                        if (deleted) {
+                            node.cluster().scheduler().current().sleep(timeout.toNanos());
+                            throw new DcsUnavailableException("timed out");
+                        }
+                        if (node.cluster().scheduler().now() > 90 * SECOND
+                                && node.postgres().acceptsWrites()) {
+                            node.cluster().faults().mistakes().deleteLeaderKey();
+                            deleted = true;
+                        }
+                        return real.renew(lease, timeout);
+                    }
+
+                    @Override
+                    public WriteResult put(
+                            String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                            throws DcsException {
+                        if (deleted && key.endsWith("/leader")) {
+                            node.cluster().scheduler().current().sleep(5 * SECOND);
+                            String later = node.clock().wall().plusSeconds(600).toString();
+                            node.cluster()
+                                    .nodeRequests()
+                                    .submit(node, new NodeRequest.PlanRestart(later, RestartRequest.ANY));
+                        }
+                        return real.put(key, value, expect, lease, timeout);
+                    }
+                }));
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, retakesKey, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode primary = cluster.primary().orElseThrow();
+            cluster.faults().slowDcs(800 * MILLI, 120 * SECOND);
+
+            cluster.scheduler().runUntil(130 * SECOND);
 
             assertThat(primary.postgres().acceptsWrites()).isFalse();
         } finally {

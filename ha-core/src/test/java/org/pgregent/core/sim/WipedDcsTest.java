@@ -135,6 +135,45 @@ class WipedDcsTest {
         assertThat(cluster.healthProblem()).isEmpty();
     }
 
+    /**
+     * The standby that is far behind has the least WAL to replay, so it is the first to accept connections. Regression
+     * test for seed 1257006101.
+     */
+    @Test
+    void aStaleStandbyIsNotElectedWhileOtherMembersAreStarting() {
+        SimNode stale = staleStandbyAfterAWipe(40);
+        Branch.Point acknowledged = cluster.ledger().lastAcknowledged().orElseThrow();
+
+        runFor(150);
+
+        SimNode primary = cluster.primary().orElseThrow();
+        assertThat(primary).isNotSameAs(stale);
+        assertThat(acknowledged.isPrefixOf(primary.postgres().wal)).isTrue();
+    }
+
+    @Test
+    void theWaitForStartingMembersEnds() {
+        SimNode stale = staleStandbyAfterAWipe(3600);
+
+        runFor(110);
+        assertThat(stale.lastReason()).contains("is starting and may have more WAL");
+        runFor(30);
+
+        assertThat(cluster.primary()).contains(stale);
+    }
+
+    private SimNode staleStandbyAfterAWipe(long recoverySecondsOfOthers) {
+        SimNode stale = standbys().get(0);
+        stale.crashMachine();
+        runFor(90);
+        crashAllAndWipe();
+        for (SimNode node : cluster.nodes()) {
+            node.postgres().recoveryNanos = node == stale ? 0 : recoverySecondsOfOthers * SECOND;
+            node.startAgent();
+        }
+        return stale;
+    }
+
     /** The lease outlives the deleted key, so the agent can renew it once more before it hangs. */
     @Test
     void aRenewalWithoutTheLeaderKeyDoesNotExtendTheGuardsDeadline() {
