@@ -9,6 +9,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StatusView;
@@ -49,6 +50,9 @@ final class ActionExecutor {
     private Optional<String> claim = Optional.empty();
     private Optional<ExitStatus> exitStatus = Optional.empty();
 
+    /** The last leader's member key, so that an election can query that node after the key is gone. */
+    private Optional<MemberView> lastLeader = Optional.empty();
+
     ActionExecutor(
             LocalNode local,
             Dcs dcs,
@@ -80,6 +84,7 @@ final class ActionExecutor {
 
     /** Executes the action. Returns false if it failed, in which case the caller waits before the next HA cycle. */
     boolean run(Action action, Context context) {
+        context.cluster().leaderMember().ifPresent(member -> lastLeader = Optional.of(member));
         try {
             return dispatch(action, context);
         } catch (DcsException e) {
@@ -412,7 +417,7 @@ final class ActionExecutor {
     private boolean queryPeers(Action.ProbeMembers query, Context c) {
         peers.query(
                 query.names().stream()
-                        .flatMap(name -> c.cluster().member(name).stream())
+                        .flatMap(name -> c.cluster().member(name).or(() -> lastLeader.filter(m -> m.name().equals(name))).stream())
                         .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
                         .toList(),
                 c.settings().memberTimeout());

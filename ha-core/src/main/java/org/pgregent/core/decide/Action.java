@@ -187,8 +187,12 @@ public sealed interface Action {
 
     record RestartReplica(Optional<Upstream> upstream, Optional<Duration> timeout) implements Task {}
 
-    /** Replaces the data directory with a new clone. The operator's request is answered as soon as the task starts. */
-    record Reinitialize(Upstream source, long requestId) implements Task {}
+    /**
+     * Replaces the data directory with a new clone. The operator's request is answered as soon as the task starts.
+     *
+     * @param baseBackupOnly whether to ignore create_replica_methods, whose backup may be what the operator distrusts
+     */
+    record Reinitialize(Upstream source, boolean baseBackupOnly, long requestId) implements Task {}
 
     record Follow(Optional<Upstream> upstream) implements Task {}
 

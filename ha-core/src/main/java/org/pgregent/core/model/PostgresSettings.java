@@ -92,9 +92,11 @@ public record PostgresSettings(
                 replication.standbyCluster().filter(given -> given.source().equals(source));
         List<String> methods =
                 standby.map(given -> ReplicaMethod.names(given.section())).orElse(List.of());
-        if (standby.isEmpty() || methods.isEmpty() && source.isEmpty()) {
-            return this;
-        }
+        return standby.isEmpty() || methods.isEmpty() && source.isEmpty() ? this : withReplicaMethods(methods);
+    }
+
+    /** Replaces create_replica_methods. An empty list stands for pg_basebackup alone. */
+    public PostgresSettings withReplicaMethods(List<String> methods) {
         Map<String, Object> changed = new TreeMap<>(dynamic);
         changed.put("create_replica_methods", methods);
         return new PostgresSettings(parameters, changed, hba, synchronous, replication);

@@ -11,6 +11,7 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.Upstream;
 
 /**
  * Detects a former primary that may still accept writes or return with newer WAL; each check returns the reason to
@@ -22,10 +23,29 @@ public final class FormerPrimary {
     private FormerPrimary() {}
 
     public static Optional<String> checkStillPrimary(Situation s) {
+        List<NodeName> queried = Race.nodesToQuery(s);
         return s.node().peers().answers().stream()
-                .filter(PeerAnswer::writable)
+                .filter(answer -> answer.writable() && queried.contains(answer.name()))
                 .findFirst()
                 .map(primary -> "Primary (%s) is still alive".formatted(primary.name()));
+    }
+
+    /**
+     * Returns the last leader if it may still accept writes although its member key is gone too. A DCS can end a lease
+     * early, as Consul does when the Consul agent on that machine leaves. A standby whose replication connection to that
+     * node has ended does not query it, because a lost machine would delay every election by a timeout.
+     */
+    static Optional<NodeName> withoutMemberKey(Situation s) {
+        Optional<NodeName> disconnectedFrom =
+                s.postgres().upstream().map(Upstream::name).filter(any -> !s.postgres().isStreaming());
+        return s.memory()
+                .dcs()
+                .lastLeader()
+                .filter(name -> s.nobodyLeads()
+                        && !name.equals(s.me())
+                        && s.cluster().member(name).isEmpty()
+                        && !disconnectedFrom.equals(Optional.of(name))
+                        && leaderlessFor(s).compareTo(s.settings().ttl()) < 0);
     }
 
     /**

@@ -7,6 +7,7 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -36,6 +37,7 @@ public final class Race {
                 () -> wait(FormerPrimary.stillSendsWal(s).filter(why -> promotes), SOON),
                 () -> requireResponses(s, leaderlessSince(s), Duration.ofMillis(200)),
                 () -> wait(FormerPrimary.checkUnreachable(s), FormerPrimary.recheckDelay(s)),
+                () -> lostTo(FormerPrimary.checkStillPrimary(s)),
                 () -> lostTo(reasonToYield(s, name -> false)),
                 () -> lostTo(Votes.checkQuorum(s)));
     }
@@ -178,21 +180,26 @@ public final class Race {
                 .toList();
     }
 
+    static List<NodeName> nodesToQuery(Situation s) {
+        return Stream.concat(others(s).stream(), FormerPrimary.withoutMemberKey(s).stream())
+                .toList();
+    }
+
     /**
      * Defers the verdict until all other members have been queried after {@code since} and at most 2 s ago. A failed
      * connection counts as a response.
      */
     private static Optional<Verdict> requireResponses(Situation s, long since, Duration atMost) {
-        List<NodeName> others = others(s);
+        List<NodeName> nodes = nodesToQuery(s);
         Set<NodeName> responded =
                 s.node().peers().answers().stream().map(PeerAnswer::name).collect(Collectors.toSet());
-        if (others.isEmpty() || s.node().peers().areFresh(since, s.now()) && responded.containsAll(others)) {
+        if (nodes.isEmpty() || s.node().peers().areFresh(since, s.now()) && responded.containsAll(others(s))) {
             return Optional.empty();
         }
         return Optional.of(
                 s.node().peers().pending()
                         ? new Verdict.Wait("waiting for the other members' answers to the status query", atMost)
-                        : new Verdict.QueryMembers(others));
+                        : new Verdict.QueryMembers(nodes));
     }
 
     private static Optional<String> reasonToYield(Situation s, Predicate<NodeName> except) {

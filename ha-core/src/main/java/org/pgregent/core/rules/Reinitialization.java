@@ -38,7 +38,7 @@ final class Reinitialization {
                         .flatMap(MemberView::asUpstream)
                         .orElseThrow();
         return s.start(
-                new Action.Reinitialize(source, id),
+                new Action.Reinitialize(source, request.fromLeader(), id),
                 "reinitializing on request: replacing the data directory with a clone of '%s'"
                         .formatted(source.name()));
     }

@@ -116,7 +116,7 @@ class PostgresTasksTest {
                 Settings.from(new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL);
         new PostgresTasks(postgres, scripts, runner, null, CLOCK, null)
                 .start(
-                        new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), 1),
+                        new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), false, 1),
                         settings,
                         settings.postgres(),
                         () -> null);

@@ -101,6 +101,13 @@ final class OperatorMistakes {
         }
     }
 
+    /** Ends the leader's lease early, as Consul does when the Consul agent on the leader's machine leaves. */
+    void revokeLeadersLease() {
+        cluster.trace().add("dcs", "FAULT the leader's lease is revoked");
+        recordLeaderKeyLoss();
+        cluster.dcs().operatorRevokes(cluster.dcs().holder().orElseThrow().leaseId());
+    }
+
     /**
      * Reinstalls a standby's machine, leaving a freshly initialized cluster in the data directory as Debian's package
      * does.

@@ -343,7 +343,7 @@ final class RuleMutants {
                 .filter(placed -> placed.request() instanceof NodeRequest.Reinitialize)
                 .findFirst()
                 .flatMap(placed -> otherMember.flatMap(source ->
-                        s.start(new Action.Reinitialize(source, placed.id()), "reinitializing as requested")));
+                        s.start(new Action.Reinitialize(source, false, placed.id()), "reinitializing as requested")));
     }
 
     /** Acquires the leader key and promotes without querying the other members. */

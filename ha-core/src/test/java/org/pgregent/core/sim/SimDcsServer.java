@@ -298,6 +298,11 @@ final class SimDcsServer {
         return memory.watch(keys, listener);
     }
 
+    void operatorRevokes(String leaseId) {
+        holder = null;
+        memory.revoke(new Lease(leaseId, Duration.ofSeconds(1), Duration.ZERO));
+    }
+
     void operatorDeletesLeaderKey() {
         holder = null;
         memory.delete(base + "/leader", Expect.anything());

@@ -13,7 +13,7 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** The DCS loses its data while nodes are down, in synchronous mode. */
+/** The DCS loses its data or the leader's keys, in synchronous mode. */
 class WipedDcsTest {
 
     private static final long SECOND = 1_000_000_000L;
@@ -198,6 +198,26 @@ class WipedDcsTest {
 
         assertThat(cluster.dcs().holder()).isEmpty();
         assertThat(primary.postgres().acceptsWrites()).isFalse();
+    }
+
+    /**
+     * The Consul agent on the primary's machine leaves the Consul cluster and exits. The leader key and the member key
+     * vanish, and the primary cannot learn of that.
+     */
+    @Test
+    void noStandbyIsPromotedWhileAPrimaryWhoseLeaseWasRevokedStillRuns() {
+        List<SimNode> standbys = standbys();
+        SimNode primary = cluster.primary().orElseThrow();
+        cluster.network()
+                .cut(primary.index(), cluster.network().dcs(), cluster.scheduler().now() + 90 * SECOND);
+
+        cluster.faults().mistakes().revokeLeadersLease();
+        runFor(5);
+
+        assertThat(cluster.primary()).contains(primary);
+        assertThat(standbys).allMatch(standby -> standby.reports("is still alive"));
+        runFor(35);
+        assertThat(cluster.primary()).get().isIn(standbys);
     }
 
     private List<SimNode> standbys() {
