@@ -355,6 +355,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                     Optional.empty(),
                     deadline);
         }
+        process.removeStalePidFile(deadline);
         catchUpPending.set(settings.synchronous().isPresent());
         replicas.run(settings, source, deadline);
         files.makeStandby();

@@ -7,6 +7,7 @@ import static org.pgregent.pg.PgFixture.await;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
@@ -91,6 +92,22 @@ class InterruptedRewindIT {
         await("streaming", () -> a.view().isStreaming());
         await("the leader's rows", () -> a.query("SELECT string_agg(x::text, ',' ORDER BY x) FROM t")
                 .equals("1,2"));
+    }
+
+    @Test
+    void aRestoreCommandInAnIncludedFileSuppliesMissingWal() throws Exception {
+        Path archive = Files.createDirectory(tempDir.resolve("archive"));
+        String segment = "000000010000000000000003";
+        Files.move(a.dataDir().resolve("pg_wal/" + segment), archive.resolve(segment));
+        Files.writeString(
+                a.dataDir().resolve("postgresql.base.conf"),
+                "restore_command = 'cp " + archive + "/%f %p'\n",
+                StandardOpenOption.APPEND);
+
+        a.postgres.rewindFrom(PostgresSettings.NONE, b.upstream(), LONG);
+        a.postgres.startReplica(PostgresSettings.NONE, Optional.of(b.upstream()), LONG);
+
+        await("the leader's rows", () -> a.query("SELECT max(x) FROM t").equals("2"));
     }
 
     @Test

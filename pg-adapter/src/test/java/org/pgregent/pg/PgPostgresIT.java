@@ -238,6 +238,7 @@ class PgPostgresIT {
             a.createSlotFor(c);
             List<Object> options = List.of(
                     Map.of("label", "our own"),
+                    "no-estimate-size",
                     "pgdata=" + tempDir.resolve("elsewhere"),
                     Map.of("tablespace-mapping", space + "=" + copied));
             c.postgres.cloneFrom(with("basebackup", options), Optional.of(a.upstream()), LONG);

@@ -3,6 +3,7 @@ package org.pgregent.dcs.consul;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
 import java.time.Duration;
 import java.time.format.DateTimeParseException;
 import org.pgregent.dcs.spi.DcsDeadline;
@@ -11,7 +12,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Warns about two Consul settings that endanger the lease. With {@code leave_on_terminate}, stopping Consul invalidates
+ * Warns about two Consul settings that endanger the lease. A Consul agent that leaves when it is stopped invalidates
  * our sessions at once, so another node could take the leader key while we still run as primary. With a long Raft
  * heartbeat timeout (the default), replacing a failed Consul leader takes long and blocks renewals meanwhile.
  */
@@ -26,6 +27,8 @@ final class ConsulConfigCheck {
      */
     private static final Duration HEARTBEAT_MAX = Duration.ofSeconds(2);
 
+    private static final String STAYS = "leave_on_terminate = false and skip_leave_on_interrupt = true";
+
     private ConsulConfigCheck() {}
 
     static void start(ConsulHttp http, ConsulSettings settings) {
@@ -38,6 +41,10 @@ final class ConsulConfigCheck {
         try {
             ConsulHttp.RawResponse answer = http.get("/v1/agent/self", DcsDeadline.in(RESPONSE_TIMEOUT));
             if (answer.status() != 200) {
+                LOG.info(
+                        "Could not check the configuration of the Consul agent at {} (status {}); the token needs"
+                                + " agent:read for that. It should have {}",
+                        settings.address(), answer.status(), STAYS);
                 return;
             }
             if (electsSlowly(answer.body())) {
@@ -46,22 +53,23 @@ final class ConsulConfigCheck {
                                 + " performance.raft_multiplier = 1 on all Consul servers",
                         settings.address());
             }
-            if (leavesOnTerminate(answer.body())) {
+            if (leavesWhenStopped(answer.body())) {
                 LOG.warn(
                         "The Consul agent at {} leaves the Consul cluster when it is stopped, which invalidates this node's"
-                                + " lease immediately; set leave_on_terminate = false in its configuration",
-                        settings.address());
+                                + " lease immediately; set {} in its configuration",
+                        settings.address(), STAYS);
             }
         } catch (DcsException | JsonParseException | IllegalStateException | DateTimeParseException e) {
             LOG.debug("Could not read the Consul agent's configuration from /v1/agent/self", e);
         }
     }
 
-    static boolean leavesOnTerminate(String self) {
+    /** Checks both signals, because some systemd units, such as Debian's, stop Consul with SIGINT. */
+    static boolean leavesWhenStopped(String self) {
         JsonObject debug = JsonParser.parseString(self).getAsJsonObject().getAsJsonObject("DebugConfig");
         return debug != null
-                && debug.get("LeaveOnTerm") != null
-                && debug.get("LeaveOnTerm").getAsBoolean();
+                && (new JsonPrimitive(true).equals(debug.get("LeaveOnTerm"))
+                        || new JsonPrimitive(false).equals(debug.get("SkipLeaveOnInt")));
     }
 
     /** Returns whether the Raft heartbeat timeout is too long; false for a Consul client agent, which has none. */

@@ -102,6 +102,13 @@ final class ConsulDcs implements Dcs {
     }
 
     @Override
+    public void useCredentials(Map<String, Object> reloaded) throws DcsException {
+        Optional<String> token = ConsulSettings.parse(settings.section(), reloaded).token();
+        http.useToken(token);
+        watchHttp.useToken(token);
+    }
+
+    @Override
     public Optional<ServiceRegistry> services() {
         return settings.registration().map(registration -> new ConsulServices(http, settings.section(), registration));
     }

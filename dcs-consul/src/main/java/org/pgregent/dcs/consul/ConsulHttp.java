@@ -18,6 +18,7 @@ import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -59,10 +60,12 @@ final class ConsulHttp implements AutoCloseable {
     private final ConsulSettings settings;
     private final HttpClient http;
     private final Map<Object, CompletableFuture<?>> pendingRequests = new ConcurrentHashMap<>();
+    private volatile Optional<String> token;
     private volatile boolean closed;
 
     ConsulHttp(ConsulSettings settings) throws IOException {
         this.settings = settings;
+        this.token = settings.token();
         HttpClient.Builder builder =
                 HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).followRedirects(HttpClient.Redirect.NEVER);
         if (settings.tls().isPresent()) {
@@ -100,6 +103,10 @@ final class ConsulHttp implements AutoCloseable {
         return send("GET", uri(path), BodyPublishers.noBody(), deadline);
     }
 
+    void useToken(Optional<String> next) {
+        token = next;
+    }
+
     ErrorClassifier errorClassifier() {
         return new ErrorClassifier(settings);
     }
@@ -126,7 +133,7 @@ final class ConsulHttp implements AutoCloseable {
         }
         HttpRequest.Builder request = HttpRequest.newBuilder(uri.getHost() == null ? withAddress(uri, deadline) : uri)
                 .method(method, body);
-        settings.token().ifPresent(token -> request.header("X-Consul-Token", token));
+        token.ifPresent(secret -> request.header("X-Consul-Token", secret));
         CompletableFuture<HttpResponse<String>> sent =
                 http.sendAsync(request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));
         Object call = new Object();

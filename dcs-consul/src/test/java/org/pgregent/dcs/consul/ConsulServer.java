@@ -139,6 +139,30 @@ public final class ConsulServer implements AutoCloseable {
                 directory.resolve("s" + (i + 1) + ".json"), json.append("}").toString());
     }
 
+    /** A Consul client agent, and the {@code consul} configuration section that names it. */
+    public record Client(ServerProcess process, Map<String, Object> section) implements AutoCloseable {
+        @Override
+        public void close() {
+            process.close();
+        }
+    }
+
+    /** Starts a client agent with Consul's default settings, which joins the first server. */
+    public Client startClient(String name) throws IOException {
+        List<Integer> free = FreePorts.take(2);
+        List<String> command = List.of(
+                "consul",
+                "agent",
+                "-node=" + name,
+                "-data-dir=" + directory.resolve(name),
+                "-bind=127.0.0.1",
+                "-dns-port=-1",
+                "-http-port=" + free.get(0),
+                "-serf-lan-port=" + free.get(1),
+                "-retry-join=127.0.0.1:" + ports.get(0).serf);
+        return new Client(ServerProcess.start(name, directory, command), Map.of("host", "127.0.0.1:" + free.get(0)));
+    }
+
     public int count() {
         return options.count;
     }

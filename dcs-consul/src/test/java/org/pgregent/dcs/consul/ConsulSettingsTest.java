@@ -187,11 +187,12 @@ class ConsulSettingsTest {
     }
 
     @Test
-    void detectsLeaveOnTerminate() {
-        assertThat(ConsulConfigCheck.leavesOnTerminate("{\"DebugConfig\":{\"LeaveOnTerm\":true}}"))
+    void detectsAConsulAgentThatLeavesWhenStopped() {
+        assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":true}}"))
                 .isTrue();
-        assertThat(ConsulConfigCheck.leavesOnTerminate("{\"DebugConfig\":{\"LeaveOnTerm\":false}}"))
+        assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":false}}")).isTrue();
+        assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":true}}"))
                 .isFalse();
-        assertThat(ConsulConfigCheck.leavesOnTerminate("{}")).isFalse();
+        assertThat(ConsulConfigCheck.leavesWhenStopped("{}")).isFalse();
     }
 }

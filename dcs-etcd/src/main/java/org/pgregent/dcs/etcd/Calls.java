@@ -118,10 +118,10 @@ final class Calls {
                 connector.useLogin(connection, false);
                 return;
             }
-            Optional<DcsException> answer = failures.rejection(failure, operation);
+            Optional<DcsException> answer = failures.rejection(failure, operation, connector.configuredLogin());
             if (answer.isPresent()) {
                 connection.recordResponse();
-                if (settings.login().isPresent() && !connector.usesLogin() && !loginChanged) {
+                if (connector.configuredLogin().isPresent() && !connector.usesLogin() && !loginChanged) {
                     loginChanged = true;
                     connector.useLogin(connection, true);
                     return;

@@ -36,6 +36,7 @@ final class Connector {
     private final AtomicReference<@Nullable Endpoint> serving = new AtomicReference<>();
     private @Nullable Connection current;
     private @Nullable Endpoint nextServer;
+    private Optional<EtcdSettings.Login> configuredLogin;
     private Optional<EtcdSettings.Login> login;
     private long tlsCheckedNanos = System.nanoTime();
     private boolean closed;
@@ -45,6 +46,7 @@ final class Connector {
         this.ttl = ttl;
         this.settings = settings;
         this.endpoints = endpoints;
+        this.configuredLogin = settings.login();
         this.login = settings.login();
     }
 
@@ -142,9 +144,26 @@ final class Connector {
     /** Reconnects with or without the configured credentials, after authentication was enabled or disabled in etcd. */
     void useLogin(Connection connection, boolean wantLogin) {
         synchronized (this) {
-            login = wantLogin ? settings.login() : Optional.empty();
+            login = wantLogin ? configuredLogin : Optional.empty();
         }
         reconnect(connection);
+    }
+
+    /** Reconnects with the credentials of a reloaded configuration. */
+    void changeLogin(Optional<EtcdSettings.Login> next) {
+        Connection connection;
+        synchronized (this) {
+            configuredLogin = next;
+            login = next;
+            connection = current;
+        }
+        if (connection != null) {
+            reconnect(connection);
+        }
+    }
+
+    synchronized Optional<EtcdSettings.Login> configuredLogin() {
+        return configuredLogin;
     }
 
     synchronized boolean usesLogin() {

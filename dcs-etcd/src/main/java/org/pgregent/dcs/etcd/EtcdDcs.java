@@ -6,6 +6,7 @@ import io.etcd.jetcd.options.GetOption;
 import io.netty.util.concurrent.GlobalEventExecutor;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -28,6 +29,7 @@ import org.pgregent.dcs.spi.WriteResult;
 /** The {@link Dcs} implementation for etcd. Every write is a transaction, and every read is linearizable. */
 final class EtcdDcs implements Dcs {
 
+    private final String section;
     private final ScheduledExecutorService watching;
     private final ExecutorService background;
     private final Connector connector;
@@ -39,6 +41,7 @@ final class EtcdDcs implements Dcs {
     private final Optional<V2KeysCheck> v2;
 
     private EtcdDcs(EtcdSettings settings, Duration ttl, SrvLookup dns) {
+        this.section = settings.section();
         this.watching = Executors.newSingleThreadScheduledExecutor(daemons("etcd-watches"));
         this.background = Executors.newCachedThreadPool(daemons("etcd-background"));
         HttpPages pages = new HttpPages(settings.tls(), background);
@@ -147,6 +150,11 @@ final class EtcdDcs implements Dcs {
     @Override
     public Watch watch(Set<String> keys, Runnable hint) {
         return watches.register(keys, hint);
+    }
+
+    @Override
+    public void useCredentials(Map<String, Object> settings) throws DcsException {
+        connector.changeLogin(EtcdSettings.parse(section, settings).login());
     }
 
     @Override

@@ -34,9 +34,9 @@ final class Failures {
     }
 
     /** Returns the exception for a request that etcd rejected without executing it; empty for other failures. */
-    Optional<DcsException> rejection(AttemptFailedException failure, String operation) {
+    Optional<DcsException> rejection(AttemptFailedException failure, String operation, Optional<EtcdSettings.Login> credentials) {
         String section = settings.section();
-        String user = settings.login().map(login -> "'" + login.user() + "'").orElse("not set");
+        String user = credentials.map(login -> "'" + login.user() + "'").orElse("not set");
         if (hasMessage(failure, "invalid user ID or password")) {
             return refused(
                     failure,

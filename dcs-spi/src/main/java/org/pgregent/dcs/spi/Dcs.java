@@ -2,6 +2,7 @@ package org.pgregent.dcs.spi;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
@@ -102,6 +103,15 @@ public interface Dcs extends AutoCloseable {
      * @param hint the change callback; it may run on any thread and must not block
      */
     Watch watch(Set<String> keys, Runnable hint);
+
+    /**
+     * Switches to the credentials in a reloaded configuration, without affecting leases and watches. It does not contact
+     * the DCS. The default ignores the credentials, so they take effect when the agent restarts.
+     *
+     * @param settings the whole configuration section, as in {@link DcsConfig#settings}
+     * @throws DcsRefusedException if the settings are invalid; the previous credentials stay in use
+     */
+    default void useCredentials(Map<String, Object> settings) throws DcsException {}
 
     /** Returns the service registry, if the DCS has one and service registration is enabled in the configuration. */
     default Optional<ServiceRegistry> services() {

@@ -7,15 +7,19 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.consul.ConsulServer;
 import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
@@ -102,6 +106,108 @@ class DcsBadDaysIT {
         }
     }
 
+    /** Consul then deletes the leader key and the member key at once, and the primary's agent cannot learn of that. */
+    @Test
+    void theConsulAgentOfThePrimaryLeavesTheConsulCluster(@TempDir Path directory) throws Exception {
+        try (ConsulServer consul = ConsulServer.start(directory);
+                ConsulServer.Client first = consul.startClient("first");
+                ConsulServer.Client second = consul.startClient("second");
+                ClusterHarness harness = ClusterHarness.create("consul-leaves", 2, new LocalCluster.Timers(60, 10, 10))
+                        .withDcs("consul", first.section())) {
+            DemoNode onSecond = harness.nodes().get(1);
+            edit(harness, onSecond, "consul", second.section());
+            DemoNode primary = harness.started().leader();
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            harness.awaitInLog(primary, "skip_leave_on_interrupt = true");
+            harness.startWriters();
+            harness.awaitWritesOn(primary, System.nanoTime());
+
+            // Neither agent may react before the Consul agent has exited: the primary would see that its lease is gone.
+            ServerProcess leaving = (primary.equals(onSecond) ? second : first).process();
+            harness.freezeAgent(primary);
+            harness.freezeAgent(standby);
+            ClusterHarness.signal("INT", leaving.pid());
+            harness.await("the Consul agent to exit", () -> !leaving.alive());
+            harness.thawAgent(primary);
+            harness.thawAgent(standby);
+
+            harness.awaitWritesOn(standby, System.nanoTime());
+            harness.assertNoSplitBrain(primary, standby);
+        }
+    }
+
+    @Test
+    void theConsulTokenIsRotated(@TempDir Path directory) throws Exception {
+        String management = UUID.randomUUID().toString();
+        String expiring = UUID.randomUUID().toString();
+        String accessor = UUID.randomUUID().toString();
+        try (ConsulServer consul = ConsulServer.start(directory, ConsulServer.Options.acl(management));
+                ClusterHarness harness = ClusterHarness.create("consul-token", 1, DEFAULTS)) {
+            String host = consul.section(0).get("host").toString();
+            List<String> tokens = List.of("env", "CONSUL_HTTP_ADDR=" + host, "CONSUL_HTTP_TOKEN=" + management, "consul", "acl", "token");
+            run(tokens, "create", "-accessor=" + accessor, "-secret=" + expiring, "-policy-name=global-management");
+            harness.withDcs("consul", Map.of("host", host, "token", expiring, "register_service", true))
+                    .started();
+
+            assertWritesContinue(harness, primary -> {
+                reload(harness, primary, "consul", Map.of("token", management));
+                run(tokens, "delete", "-id=" + accessor);
+            });
+            assertThat(harness.logOf(harness.leader()).lines().filter(line -> line.contains("Register service")))
+                    .as("the registration is repeated with the new token")
+                    .hasSizeGreaterThan(1);
+        }
+    }
+
+    @Test
+    void theEtcdUserIsReplaced() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("etcd-user", 1, DEFAULTS)) {
+            etcd.enableAuthentication("expiring", "old");
+            Map<String, Object> section = new HashMap<>(etcd.section());
+            section.putAll(Map.of("username", "expiring", "password", "old"));
+            harness.withDcs("etcd3", section).started();
+
+            assertWritesContinue(harness, primary -> {
+                reload(harness, primary, "etcd3", Map.of("username", "root", "password", "root"));
+                assertThat(etcd.ctl(0, "user", "delete", "expiring")).contains("deleted");
+            });
+        }
+    }
+
+    private interface Change {
+        void apply(DemoNode primary) throws Exception;
+    }
+
+    /** Asserts that the primary outlasts the lease that it had at the time of the change. */
+    private static void assertWritesContinue(ClusterHarness harness, Change change) throws Exception {
+        DemoNode primary = harness.leader();
+        String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
+        harness.startWriters();
+        change.apply(primary);
+        harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl()));
+        assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
+    }
+
+    private static void edit(ClusterHarness harness, DemoNode node, String section, Map<String, Object> settings)
+            throws IOException {
+        harness.edit(node, config -> {
+            ClusterHarness.section(config, section).putAll(settings);
+            return config;
+        });
+    }
+
+    private static void reload(ClusterHarness harness, DemoNode node, String section, Map<String, Object> settings)
+            throws Exception {
+        edit(harness, node, section, settings);
+        harness.signalAgent(node, "HUP");
+        harness.awaitInLog(node, "changed settings");
+    }
+
+    private static void run(List<String> program, String... arguments) throws Exception {
+        ClusterHarness.run(Stream.concat(program.stream(), Stream.of(arguments)).toArray(String[]::new));
+    }
+
     /** Docker Compose generates such names. Java's URI class, and with it gRPC and the HTTP client, rejects them. */
     @Test
     void theHostNameOfTheDcsHasAnUnderscore(@TempDir Path directory) throws Exception {
@@ -171,17 +277,11 @@ class DcsBadDaysIT {
                                         "use_proxies",
                                         true))
                         .started()) {
-            DemoNode primary = harness.leader();
-            String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
-            harness.startWriters();
-
-            Files.writeString(hostsFile, "127.0.0.1 localhost\n");
-            etcd.kill(0);
-            etcd.start(0);
-
-            harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl()));
-            assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY))
-                    .isEqualTo(started);
+            assertWritesContinue(harness, primary -> {
+                Files.writeString(hostsFile, "127.0.0.1 localhost\n");
+                etcd.kill(0);
+                etcd.start(0);
+            });
         }
     }
 }

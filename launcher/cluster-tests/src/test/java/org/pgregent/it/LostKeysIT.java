@@ -212,6 +212,37 @@ class LostKeysIT {
         }
     }
 
+    /** The simulator found this case with seed 1257006101. */
+    @Test
+    void aStaleStandbyWaitsForTheFormerPrimaryToStart() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("stale", 2, new LocalCluster.Timers(TTL, 1, 3))
+                        .withDcs("etcd3", etcd.section())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            DemoNode stale = harness.nodesExcept(primary).get(0);
+            harness.terminate(stale);
+            harness.execute(primary, "CREATE TABLE missed AS SELECT 1");
+            harness.terminate(primary);
+            wipe(etcd);
+            Path recovered = primary.directory().resolve("recovered");
+            String slowStart = "until test -e %s; do sleep 0.1; done; false".formatted(recovered);
+            harness.edit(primary, config -> {
+                ClusterHarness.section(config, "postgresql").put("recovery_conf", Map.of("restore_command", slowStart));
+                return config;
+            });
+
+            harness.start(primary);
+            harness.start(stale);
+            harness.await("the election", () -> harness.logOf(stale).matches("(?s).*(may have more WAL|promoted self).*"));
+            TimeUnit.SECONDS.sleep(TTL);
+            Files.createFile(recovered);
+
+            assertThat(harness.leader()).isEqualTo(primary);
+            harness.awaitValue(stale, "TABLE missed");
+        }
+    }
+
     private static void wipe(EtcdServer etcd) throws Exception {
         etcd.ctl(0, "del", "--prefix", PREFIX);
         for (String id : etcd.ctl(0, "lease", "list").lines().skip(1).toList()) {

@@ -41,6 +41,39 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
         }
     }
 
+    /** The method stands for a delta restore with pgBackRest, which refuses to run while postmaster.pid exists. */
+    @Test
+    void aCrashedStandbyIsReinitializedFromABackupAndThenFromTheLeader() throws Exception {
+        try (ClusterHarness harness = cluster("reinit-methods", 2, Map.of()).started()) {
+            DemoNode primary = harness.leader();
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            String restore = "test ! -e " + standby.dataDir().resolve("postmaster.pid");
+            harness.edit(standby, config -> {
+                ClusterHarness.section(config, "postgresql")
+                        .putAll(Map.of(
+                                "create_replica_methods",
+                                List.of("restore", "basebackup"),
+                                "restore",
+                                Map.of("command", restore, "keep_data", true, "no_params", true)));
+                return config;
+            });
+            harness.signalAgent(standby, "HUP");
+            SyncSteps.patch(harness, "{\"pause\": true}");
+            harness.awaitInLog(standby, "Configuration reloaded", "PAUSE: ");
+            harness.killPostgres(standby);
+
+            CtlProgram.viaDcs(primary, "", "reinit", "demo", standby.name(), "--force");
+            harness.awaitInLog(standby, "replica has been created using restore");
+            harness.execute(primary, "CREATE TABLE t AS SELECT 1");
+            harness.awaitValue(standby, "TABLE t");
+
+            Path marker = Files.createFile(standby.dataDir().resolve("only-in-the-backup"));
+            CtlProgram.viaDcs(primary, "", "reinit", "demo", standby.name(), "--force", "--from-leader", "--wait");
+            assertThat(marker).doesNotExist();
+            harness.awaitValue(standby, "TABLE t");
+        }
+    }
+
     @Test
     void theFormerPrimaryHasTooLittleDiskSpaceForPgRewind() throws Exception {
         try (ClusterHarness harness = cluster("rewind-space", 2, Map.of("use_pg_rewind", true))) {

@@ -114,7 +114,10 @@ public final class BaseBackup {
 
     private List<String> command(Path program, int major, List<String> options, Upstream source) {
         List<String> command = new ArrayList<>(
-                List.of(program.toString(), "--pgdata=" + config.dataDir(), "-X", "stream", "--progress"));
+                List.of(program.toString(), "--pgdata=" + config.dataDir(), "-X", "stream"));
+        if (!options.contains("no-estimate-size")) {
+            command.add("--progress");
+        }
         command.add("--dbname="
                 + ConnInfo.of(
                         source,

@@ -164,7 +164,7 @@ final class PendingWalArchiver {
     }
 
     /** Reads a parameter with {@code postgres -C}, which evaluates the files as the server does. */
-    private String setting(String name, Deadline deadline) throws PostgresException, InterruptedException {
+    String setting(String name, Deadline deadline) throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(programs.find("postgres").toString(), "-D", dataDir.toString()));
         if (Files.exists(conf)) {
             command.add("--config-file=" + conf);

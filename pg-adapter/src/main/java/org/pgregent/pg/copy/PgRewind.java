@@ -97,7 +97,7 @@ public final class PgRewind {
         Map<String, String> environment =
                 new HashMap<>(dataDirectory.orphanProcesses().marked(passwords.environment(user(), major)));
         environment.putAll(Commands.C_LOCALE);
-        List<String> command = command(leader, major);
+        List<String> command = command(leader, major, deadline);
         options.forEach(option -> command.add("--" + option));
         LOG.info("Running pg_rewind on {} with {} as the source", config.dataDir(), leader.name());
         dataDirectory.beginRewinding();
@@ -241,7 +241,7 @@ public final class PgRewind {
         files.write(settings, standby, deadline);
     }
 
-    private List<String> command(Upstream leader, int major) throws PostgresException {
+    private List<String> command(Upstream leader, int major, Deadline deadline) throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(
                 programs.find("pg_rewind").toString(),
                 "-D",
@@ -251,15 +251,23 @@ public final class PgRewind {
                 ConnInfo.of(leader, user(), config.name().value(), Optional.empty(), major)));
         boolean configElsewhere = !config.directories().configDir().equals(config.dataDir());
         boolean knowsConfigFile = PgVersions.REWIND_CONFIG_FILE.isIn(major);
-        boolean restores =
-                !files.value("restore_command").orElse("").isBlank() && PgVersions.REWIND_RESTORES_WAL.isIn(major);
-        if (restores && (!configElsewhere || knowsConfigFile)) {
+        if (PgVersions.REWIND_RESTORES_WAL.isIn(major) && (!configElsewhere || knowsConfigFile) && hasRestoreCommand(deadline)) {
             command.add("--restore-target-wal");
         }
         if (configElsewhere && knowsConfigFile) {
             command.add("--config-file=" + files.conf());
         }
         return command;
+    }
+
+    /** Asks PostgreSQL, as pg_rewind does, because the parameter may be set in an included file. */
+    private boolean hasRestoreCommand(Deadline deadline) throws InterruptedException {
+        try {
+            return !walArchiver.setting("restore_command", deadline).isBlank();
+        } catch (PostgresException e) {
+            LOG.warn("Running pg_rewind without the archive, because restore_command cannot be read: {}", e.getMessage());
+            return false;
+        }
     }
 
     private Credentials user() {

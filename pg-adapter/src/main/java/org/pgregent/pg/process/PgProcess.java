@@ -231,6 +231,14 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
+    /** Removes the postmaster.pid that a crash has left, because pgBackRest does not restore while that file exists. */
+    public void removeStalePidFile(Deadline deadline) throws PostgresException, InterruptedException {
+        if (ServerProcesses.lockFile(dataDir).isPresent()) {
+            cleanUpDeadPostmaster(deadline);
+            removeLocks(List.of(), 0);
+        }
+    }
+
     /** Kills processes that outlived their postmaster. Returns false, and kills nothing, if a postmaster is running. */
     public boolean killOrphans() {
         ServerProcesses.Living living = processes.scan();

@@ -2,6 +2,7 @@ package org.pgregent.launcher.plugin;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
@@ -80,6 +81,14 @@ final class PluginDcs implements Dcs {
     @Override
     public Optional<ServiceRegistry> services() {
         return context.run(plugin::services).map(registry -> new PluginServices(registry, context));
+    }
+
+    @Override
+    public void useCredentials(Map<String, Object> settings) throws DcsException {
+        context.call(() -> {
+            plugin.useCredentials(settings);
+            return true;
+        });
     }
 
     @Override

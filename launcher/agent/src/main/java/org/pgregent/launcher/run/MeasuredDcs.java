@@ -2,6 +2,7 @@ package org.pgregent.launcher.run;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
@@ -110,6 +111,11 @@ final class MeasuredDcs implements Dcs {
     @Override
     public Optional<ServiceRegistry> services() {
         return dcs.services();
+    }
+
+    @Override
+    public void useCredentials(Map<String, Object> settings) throws DcsException {
+        dcs.useCredentials(settings);
     }
 
     @Override

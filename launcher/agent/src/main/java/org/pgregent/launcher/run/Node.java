@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -51,6 +52,8 @@ public final class Node implements NodeLifecycle {
     private final AtomicReference<Agent> agent = new AtomicReference<>();
     private final AtomicReference<RestServer> rest = new AtomicReference<>();
     private final List<Consumer<StatusBoard.Cycle>> watchers = new ArrayList<>();
+    private volatile Optional<Dcs> dcs = Optional.empty();
+    private Map<String, Object> dcsSettings;
     private Optional<LauncherConfig> changed = Optional.empty();
     private Optional<Runnable> onListening = Optional.empty();
 
@@ -62,6 +65,7 @@ public final class Node implements NodeLifecycle {
             Consumer<LauncherConfig> reloadListener) {
         this.reloadListener = reloadListener;
         this.config = config;
+        this.dcsSettings = config.dcs().settings();
         this.hints = config.hints(catalog);
         this.reload = new ConfigReloader(source, catalog, config, this::reconfigure);
         this.injector = Guice.createInjector(Stage.DEVELOPMENT, new Wiring(config, reload::run));
@@ -110,7 +114,6 @@ public final class Node implements NodeLifecycle {
     }
 
     private int runWithLocks() throws ConfigException {
-        Optional<Dcs> dcs = Optional.empty();
         try (PgPostgres postgres = injector.getInstance(PgPostgres.class);
                 GuardProcess guard = injector.getInstance(GuardProcess.class)) {
             LOG.debug("Created the PostgreSQL adapter {} and the guard client {}", postgres, guard);
@@ -125,6 +128,7 @@ public final class Node implements NodeLifecycle {
                     DcsPorts.requireFree(config);
                 }
                 dcs = Optional.of(injector.getInstance(Dcs.class));
+                applyPendingReload();
                 if (onListening.isPresent()) {
                     startRestEarly();
                     onListening.get().run();
@@ -272,6 +276,7 @@ public final class Node implements NodeLifecycle {
     private synchronized void reconfigure(LauncherConfig next) {
         changed = Optional.of(next);
         reloadListener.accept(next);
+        dcs.ifPresent(connected -> reloadCredentials(connected, next.dcs().settings()));
         injector.getInstance(GuardProcess.class).use(next.watchdog());
         boolean restReconfigured = Optional.ofNullable(rest.get())
                 .map(server -> server.reconfigure(next.rest()))
@@ -292,6 +297,22 @@ public final class Node implements NodeLifecycle {
                 running.reconfigure(next.tags(), next.postgresql());
             }
         });
+    }
+
+    /** Credentials are the only DCS settings that a reload changes. */
+    private void reloadCredentials(Dcs connected, Map<String, Object> settings) {
+        if (settings.equals(dcsSettings)) {
+            return;
+        }
+        try {
+            connected.useCredentials(settings);
+            dcsSettings = settings;
+            if (agent.get() != null) {
+                injector.getInstance(ServiceRegistration.class).registerAgain();
+            }
+        } catch (DcsException e) {
+            LOG.error("The previous DCS credentials stay in use: {}", e.getMessage());
+        }
     }
 
     /** Only requests the shutdown; the HA loop performs it and then exits. */

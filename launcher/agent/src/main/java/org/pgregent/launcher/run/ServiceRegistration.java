@@ -82,6 +82,11 @@ final class ServiceRegistration implements AutoCloseable {
         apiUrl = newApiUrl;
     }
 
+    /** Repeats the registration, because a Consul agent keeps using the token with which the service was registered. */
+    void registerAgain() {
+        done = Optional.empty();
+    }
+
     void setConnUrl(String newConnUrl) {
         connUrl = newConnUrl;
     }

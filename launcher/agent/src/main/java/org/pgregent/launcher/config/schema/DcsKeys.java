@@ -34,7 +34,7 @@ public final class DcsKeys {
                 text("consul.scheme", "protocol of the connection: http or https")
                         .oneOf("http", "https")
                         .env(),
-                text("consul.token", "ACL token").secret().env(),
+                text("consul.token", "ACL token").secret().reloads().env(),
                 flag("consul.verify", "verify the certificate of the Consul agent")
                         .env(),
                 text("consul.cacert", "CA certificates for verifying the Consul agent")
@@ -73,8 +73,8 @@ public final class DcsKeys {
                 text("srv", "domain whose DNS SRV records list the etcd servers"),
                 text("srv_suffix", "suffix of the service name in the SRV lookup"),
                 text("protocol", "protocol of the connection: http or https").oneOf("http", "https"),
-                text("username", "user name for etcd authentication"),
-                text("password", "password for etcd authentication").secret(),
+                text("username", "user name for etcd authentication").reloads(),
+                text("password", "password for etcd authentication").secret().reloads(),
                 text("cacert", "CA certificates for verifying the servers"),
                 text("cert", "client certificate"),
                 text("key", "private key of the client certificate")));
