@@ -19,7 +19,7 @@ final class SleepCalculator {
         // The members' answers wake the HA loop. A cycle before they have arrived would only delay their evaluation.
         Duration sleep = shorter(action instanceof Action.ProbeMembers ? AFTER_QUERY : atMost, s.longestSleep());
         if (s.iLead()) {
-            long renewed = s.lease().isRenewalDue(s.settings(), now)
+            long renewed = s.lease().error().isPresent()
                     ? next.leader().lastRenewal().orElse(now)
                     : s.lease().renewedNanos().orElseThrow();
             sleep = shorter(sleep, s.now().until(renewed + s.longestSleep().toNanos()));

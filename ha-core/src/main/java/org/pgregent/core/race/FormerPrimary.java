@@ -45,7 +45,9 @@ public final class FormerPrimary {
                         && !name.equals(s.me())
                         && s.cluster().member(name).isEmpty()
                         && !disconnectedFrom.equals(Optional.of(name))
-                        && leaderlessFor(s).compareTo(s.settings().ttl()) < 0);
+                        && !s.inStandbyCluster()
+                        // In maintenance mode, no guard stops a primary when its lease would have expired.
+                        && (s.paused() || leaderlessFor(s).compareTo(s.settings().ttl()) < 0));
     }
 
     /**

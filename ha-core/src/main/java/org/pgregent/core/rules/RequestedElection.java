@@ -219,7 +219,9 @@ final class RequestedElection {
             return Optional.of(
                     "the cluster is paused, and this node does not know the former leader; repeat the request");
         }
+        // Only the member key shows a promotion that is under way, so the answer of a node without one proves nothing.
         boolean respondsAsStandby = s.node().peers().answers().stream()
+                .filter(a -> Race.others(s).contains(a.name()))
                 .anyMatch(a -> a.name().value().equals(former.get()) && a.reachable() && !a.writable());
         boolean reportsDown =
                 s.cluster().members().stream().anyMatch(m -> m.name().value().equals(former.get()) && m.reportsDown());

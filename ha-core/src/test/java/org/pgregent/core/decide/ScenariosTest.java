@@ -124,6 +124,16 @@ class ScenariosTest {
         }
     }
 
+    @Test
+    void aRenewalThatBecameDueDuringTheCycleBeginsTheNextCycleAtOnce() {
+        Decision decision = Scenario.parse(
+                        List.of("cluster leader=n1 optime=100 published=n1:100", "node primary lease=12s", "memory led"))
+                .decide(DECIDER);
+
+        assertThat(decision.action()).isInstanceOf(Action.Wait.class);
+        assertThat(decision.revisitIn()).isLessThan(Duration.ofMillis(100));
+    }
+
     static List<ScenarioCase> cases() throws IOException {
         List<ScenarioCase> scenarios = new ArrayList<>();
         for (Path file : files()) {

@@ -118,7 +118,6 @@ class DcsBadDaysIT {
             edit(harness, onSecond, "consul", second.section());
             DemoNode primary = harness.started().leader();
             DemoNode standby = harness.nodesExcept(primary).get(0);
-            harness.awaitInLog(primary, "skip_leave_on_interrupt = true");
             harness.startWriters();
             harness.awaitWritesOn(primary, System.nanoTime());
 
@@ -133,6 +132,7 @@ class DcsBadDaysIT {
 
             harness.awaitWritesOn(standby, System.nanoTime());
             harness.assertNoSplitBrain(primary, standby);
+            assertThat(harness.logOf(primary)).contains("skip_leave_on_interrupt = true");
         }
     }
 
@@ -147,7 +147,7 @@ class DcsBadDaysIT {
             List<String> tokens = List.of("env", "CONSUL_HTTP_ADDR=" + host, "CONSUL_HTTP_TOKEN=" + management, "consul", "acl", "token");
             run(tokens, "create", "-accessor=" + accessor, "-secret=" + expiring, "-policy-name=global-management");
             harness.withDcs("consul", Map.of("host", host, "token", expiring, "register_service", true))
-                    .started();
+                    .started().startWriters();
 
             assertWritesContinue(harness, primary -> {
                 reload(harness, primary, "consul", Map.of("token", management));
@@ -166,8 +166,10 @@ class DcsBadDaysIT {
             etcd.enableAuthentication("expiring", "old");
             Map<String, Object> section = new HashMap<>(etcd.section());
             section.putAll(Map.of("username", "expiring", "password", "old"));
-            harness.withDcs("etcd3", section).started();
+            harness.withDcs("etcd3", section).started().startWriters();
 
+            assertWritesContinue(harness, primary -> reload(harness, primary, "etcd3", Map.of("password", "mistyped")));
+            assertThat(harness.logOf(harness.leader())).contains("The previous DCS credentials stay in use");
             assertWritesContinue(harness, primary -> {
                 reload(harness, primary, "etcd3", Map.of("username", "root", "password", "root"));
                 assertThat(etcd.ctl(0, "user", "delete", "expiring")).contains("deleted");
@@ -183,7 +185,6 @@ class DcsBadDaysIT {
     private static void assertWritesContinue(ClusterHarness harness, Change change) throws Exception {
         DemoNode primary = harness.leader();
         String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
-        harness.startWriters();
         change.apply(primary);
         harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(DEFAULTS.ttl()));
         assertThat(harness.awaitValue(primary, OperationsIT.START_TIME_QUERY)).isEqualTo(started);
@@ -200,8 +201,9 @@ class DcsBadDaysIT {
     private static void reload(ClusterHarness harness, DemoNode node, String section, Map<String, Object> settings)
             throws Exception {
         edit(harness, node, section, settings);
+        int logged = harness.logOf(node).length();
         harness.signalAgent(node, "HUP");
-        harness.awaitInLog(node, "changed settings");
+        harness.await("the reload", () -> harness.logOf(node).indexOf("changed settings", logged) >= 0);
     }
 
     private static void run(List<String> program, String... arguments) throws Exception {
@@ -277,6 +279,8 @@ class DcsBadDaysIT {
                                         "use_proxies",
                                         true))
                         .started()) {
+            harness.startWriters();
+
             assertWritesContinue(harness, primary -> {
                 Files.writeString(hostsFile, "127.0.0.1 localhost\n");
                 etcd.kill(0);

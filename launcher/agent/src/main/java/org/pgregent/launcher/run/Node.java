@@ -20,6 +20,7 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.launcher.config.ConfigReloader;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.ServerConfig;
@@ -41,6 +42,7 @@ import org.slf4j.LoggerFactory;
 public final class Node implements NodeLifecycle {
 
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
+    private static final Duration ACCESS_CHECK_TIMEOUT = Duration.ofSeconds(5);
 
     private final LauncherConfig config;
     private final List<String> hints;
@@ -299,19 +301,41 @@ public final class Node implements NodeLifecycle {
         });
     }
 
-    /** Credentials are the only DCS settings that a reload changes. */
+    /**
+     * Credentials are the only DCS settings that a reload changes. Working ones are not given up for new ones that fail,
+     * which may be mistyped or belong to a DCS address that takes effect only after a restart.
+     */
     private void reloadCredentials(Dcs connected, Map<String, Object> settings) {
         if (settings.equals(dcsSettings)) {
             return;
         }
         try {
             connected.useCredentials(settings);
+            Optional<String> problem = checkAccess(connected);
+            if (problem.isPresent()) {
+                connected.useCredentials(dcsSettings);
+                if (checkAccess(connected).isEmpty()) {
+                    throw new DcsRefusedException(problem.get());
+                }
+                connected.useCredentials(settings);
+            }
             dcsSettings = settings;
             if (agent.get() != null) {
                 injector.getInstance(ServiceRegistration.class).registerAgain();
             }
         } catch (DcsException e) {
-            LOG.error("The previous DCS credentials stay in use: {}", e.getMessage());
+            LOG.error("The previous DCS credentials stay in use until the next reload, because the new ones do not work: {}", e.getMessage());
+        }
+    }
+
+    private Optional<String> checkAccess(Dcs connected) {
+        try {
+            // Consul omits the keys that a token may not read, instead of reporting an error.
+            return connected.readAll(config.basePath(), ACCESS_CHECK_TIMEOUT).entries().isEmpty()
+                    ? Optional.of("no key is visible below " + config.basePath())
+                    : Optional.empty();
+        } catch (DcsException e) {
+            return Optional.of(String.valueOf(e.getMessage()));
         }
     }
 
