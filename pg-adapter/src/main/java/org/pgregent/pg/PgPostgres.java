@@ -68,6 +68,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     private final PgConfig config;
     private final Programs programs;
+    private final PgPass passwords;
     private final Connections connections;
     private final DataDirectory dataDirectory;
     private final PgProcess process;
@@ -106,7 +107,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         }
         this.programs =
                 new Programs(config.directories().binDir(), config.directories().binNames());
-        PgPass passwords = new PgPass(config.directories(), config.authentication());
+        this.passwords = new PgPass(config.directories(), config.authentication());
         this.connections = new Connections(config, passwords);
         this.dataDirectory =
                 new DataDirectory(config.dataDir(), config.directories().stateDir());
@@ -197,6 +198,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         }
         if (view.isPrimary() && !view.sync().names().isEmpty()) {
             stalls.watch();
+        }
+        if ((view.isReplica() || view.isStartingStandby()) && !view.isStreaming()) {
+            view.upstream().ifPresent(passwords::restore);
         }
         return view;
     }

@@ -62,36 +62,55 @@ final class Attempt {
     }
 
     private final DcsDeadline deadline;
+    private volatile boolean connected;
     private volatile boolean sent;
+    private volatile boolean sentLate;
 
     Attempt(DcsDeadline deadline) {
         this.deadline = deadline;
     }
 
-    private CallOptions limit(MethodDescriptor<?, ?> method, CallOptions options) {
-        CallOptions limited = options.withDeadlineAfter(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS);
-        // jetcd may fetch an authentication token first; that call does not count as sending the request.
-        return AUTH.equals(method.getServiceName()) ? limited : limited.withStreamTracerFactory(new Sending());
+    /** Whether most of the call's time was used up before the request was sent, so that a timeout says little about the server. */
+    boolean wasSentLate() {
+        return sentLate;
     }
 
-    /** Marks the request as sent when gRPC creates its stream, just before writing to the connection. */
+    private CallOptions limit(MethodDescriptor<?, ?> method, CallOptions options) {
+        // jetcd may fetch an authentication token first; that call does not count as sending the request.
+        return options.withDeadlineAfter(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS)
+                .withStreamTracerFactory(new Sending(!AUTH.equals(method.getServiceName())));
+    }
+
+    /** Records that gRPC has created a stream, which it does just before writing to an established connection. */
     private final class Sending extends ClientStreamTracer.Factory {
+
+        private final boolean isRequest;
+
+        Sending(boolean isRequest) {
+            this.isRequest = isRequest;
+        }
+
         @Override
         public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
             return new ClientStreamTracer() {
                 @Override
                 public void streamCreated(Attributes transport, Metadata sentHeaders) {
-                    sent = true;
+                    connected = true;
+                    if (isRequest) {
+                        sentLate = deadline.leftNanos() < deadline.timeout().toNanos() / 2;
+                        sent = true;
+                    }
                 }
             };
         }
     }
 
     /**
-     * Sends the request and waits for the response until the deadline. If gRPC has not sent the request after
-     * {@code unsentNanos}, the attempt fails early, so that the caller has time to try another server.
+     * Sends the request and waits for the response until the deadline. If there is no connection after
+     * {@code connectNanos}, the attempt fails early, so that the caller has time to try another server. Authentication
+     * is not limited in that way: it needs a Raft commit, so it is slow on all servers when their disks are.
      */
-    <T> T run(Client client, Function<Client, CompletableFuture<T>> request, long unsentNanos)
+    <T> T run(Client client, Function<Client, CompletableFuture<T>> request, long connectNanos)
             throws AttemptFailedException, DcsIndeterminateException {
         Context.CancellableContext context =
                 Context.current().withValue(CURRENT, this).withCancellation();
@@ -105,14 +124,14 @@ final class Attempt {
             context.detach(before);
         }
         try {
-            return await(answer, unsentNanos);
+            return await(answer, connectNanos);
         } catch (InterruptedException e) {
             throw DcsDeadline.interrupted(e, "etcd");
         } catch (TimeoutException e) {
             // Cancel before reading "sent", or the request could still be sent afterwards.
             context.cancel(e);
             throw new AttemptFailedException(
-                    Status.DEADLINE_EXCEEDED.withDescription(sent ? "no answer" : "no connection"), e, sent);
+                    Status.DEADLINE_EXCEEDED.withDescription(connected ? "no answer" : "no connection"), e, sent);
         } catch (ExecutionException e) {
             Throwable cause = e.getCause() == null ? e : e.getCause();
             throw new AttemptFailedException(statusOf(cause), cause, sent);
@@ -121,12 +140,12 @@ final class Attempt {
         }
     }
 
-    private <T> T await(CompletableFuture<T> answer, long unsentNanos)
+    private <T> T await(CompletableFuture<T> answer, long connectNanos)
             throws InterruptedException, ExecutionException, TimeoutException {
         try {
-            return answer.get(Math.max(0, Math.min(unsentNanos, deadline.leftNanos())), TimeUnit.NANOSECONDS);
+            return answer.get(Math.max(0, Math.min(connectNanos, deadline.leftNanos())), TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            if (!sent || deadline.isOver()) {
+            if (!connected || deadline.isOver()) {
                 throw e;
             }
             return answer.get(Math.max(0, deadline.leftNanos()), TimeUnit.NANOSECONDS);

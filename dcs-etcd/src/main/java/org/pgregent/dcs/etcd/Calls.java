@@ -33,6 +33,9 @@ final class Calls {
 
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
 
+    /** An attempt to connect gets at least a third of the time that is left. A server may be listed by name and by address. */
+    private static final int MAX_SHARES = 3;
+
     private final EtcdSettings settings;
     private final Endpoints endpoints;
     private final Connector connector;
@@ -75,6 +78,7 @@ final class Calls {
         private final List<DcsRefusedException> refusals = new ArrayList<>();
         private boolean tokenRenewed;
         private boolean loginChanged;
+        private boolean sentLate;
 
         OneCall(Kind kind, String operation, DcsDeadline deadline, Function<Client, CompletableFuture<T>> request) {
             this.kind = kind;
@@ -86,14 +90,15 @@ final class Calls {
         T run() throws DcsException, LeaseGoneException {
             while (true) {
                 Connection connection = connector.acquire(deadline);
+                Attempt attempt = new Attempt(deadline);
                 try {
-                    int untriedServers = Math.max(1, endpoints.all(deadline).size() - tried.size());
-                    T answer = new Attempt(deadline)
-                            .run(connection.client(), request, deadline.leftNanos() / untriedServers);
+                    int untriedServers = Math.max(1, Math.min(MAX_SHARES, endpoints.all(deadline).size() - tried.size()));
+                    T answer = attempt.run(connection.client(), request, deadline.leftNanos() / untriedServers);
                     connector.recordResponse(connection);
                     verifiedServers.add(connection.server());
                     return answer;
                 } catch (AttemptFailedException failure) {
+                    sentLate = attempt.wasSentLate();
                     handleFailure(failure, connection);
                 } finally {
                     connection.release();
@@ -155,11 +160,11 @@ final class Calls {
         }
 
         private void abandonConnection(AttemptFailedException failure, Connection connection) throws DcsException {
-            // Switch servers, unless there is only one server and this is its first response timeout in a row.
+            // A new connection is expensive when etcd is slow. So keep this one after its first timeout in a row, if there is no other server or this one had little time.
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
             if (connection.recordFailure() > 1
                     || !slow
-                    || endpoints.all(deadline).size() > 1) {
+                    || endpoints.all(deadline).size() > 1 && !sentLate) {
                 connector.switchServer(connection);
             }
         }

@@ -22,15 +22,13 @@ final class Connection {
     private static final Duration MIN_KEEPALIVE_TIMEOUT = Duration.ofSeconds(5);
 
     private final Endpoint server;
-    private final String tlsFingerprint;
     private final Client client;
     private int users;
     private boolean retired;
     private int unanswered;
 
-    private Connection(Endpoint server, String tlsFingerprint, Client client) {
+    private Connection(Endpoint server, Client client) {
         this.server = server;
-        this.tlsFingerprint = tlsFingerprint;
         this.client = client;
     }
 
@@ -52,15 +50,13 @@ final class Connection {
                 .keepaliveTimeout(Collections.max(List.of(MIN_KEEPALIVE_TIMEOUT, ttl.dividedBy(6))))
                 .executorService(new DirectExecutor())
                 .interceptor(Attempt.INTERCEPTOR);
-        // Fingerprint the TLS files before reading them, so that a concurrent change is not missed.
-        String tlsState = server.tls() ? tls.fingerprint() : "";
         if (server.tls()) {
             builder.sslContext(tls.load());
         }
         if (login.isPresent()) {
             builder.user(bytes(login.get().user())).password(bytes(login.get().password()));
         }
-        return new Connection(server, tlsState, builder.build());
+        return new Connection(server, builder.build());
     }
 
     private static ByteSequence bytes(String text) {
@@ -73,10 +69,6 @@ final class Connection {
 
     Client client() {
         return client;
-    }
-
-    String tlsFingerprint() {
-        return tlsFingerprint;
     }
 
     synchronized void use() {

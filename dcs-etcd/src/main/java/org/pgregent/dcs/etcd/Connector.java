@@ -27,8 +27,6 @@ final class Connector {
     /** The delay before reconnecting to a failed server, so that retries do not flood it while it starts. */
     private static final long RECONNECT_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    private static final long TLS_CHECK_NANOS = TimeUnit.SECONDS.toNanos(1);
-
     private final EtcdSettings settings;
     private final Endpoints endpoints;
     private final Duration ttl;
@@ -38,7 +36,6 @@ final class Connector {
     private @Nullable Endpoint nextServer;
     private Optional<EtcdSettings.Login> configuredLogin;
     private Optional<EtcdSettings.Login> login;
-    private long tlsCheckedNanos = System.nanoTime();
     private boolean closed;
     private volatile Runnable afterChange = () -> {};
 
@@ -66,7 +63,6 @@ final class Connector {
                 throw new DcsUnavailableException("the connection to etcd is closed");
             }
             Connection before = current;
-            reloadTls();
             if (current == null) {
                 Endpoint server = nextServer != null && all.contains(nextServer) ? nextServer : all.get(0);
                 current = open(server);
@@ -168,20 +164,6 @@ final class Connector {
 
     synchronized boolean usesLogin() {
         return login.isPresent();
-    }
-
-    /** Reconnects if the TLS files have changed. */
-    private void reloadTls() throws DcsRefusedException {
-        if (current == null || !current.server().tls() || System.nanoTime() - tlsCheckedNanos < TLS_CHECK_NANOS) {
-            return;
-        }
-        tlsCheckedNanos = System.nanoTime();
-        if (!settings.tls().fingerprint().equals(current.tlsFingerprint())) {
-            LOG.info("The TLS files in section {} have changed; reconnecting to etcd", settings.section());
-            Connection next = open(current.server());
-            current.retire();
-            current = next;
-        }
     }
 
     synchronized boolean isCurrent(Connection connection) {

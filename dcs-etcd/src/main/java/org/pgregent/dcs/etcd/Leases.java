@@ -2,6 +2,7 @@ package org.pgregent.dcs.etcd;
 
 import io.etcd.jetcd.kv.GetResponse;
 import io.etcd.jetcd.lease.LeaseGrantResponse;
+import io.etcd.jetcd.lease.LeaseKeepAliveResponse;
 import io.etcd.jetcd.options.GetOption;
 import java.time.Duration;
 import java.util.Optional;
@@ -82,11 +83,11 @@ final class Leases {
     /** Renews the lease once and returns the response's Raft term, or empty if the lease was not found. */
     private OptionalLong keepAlive(Lease lease, DcsDeadline deadline) throws DcsException {
         try {
-            return OptionalLong.of(calls.call(
+            LeaseKeepAliveResponse response = calls.call(
                             Calls.Kind.WRITE, "renew lease " + lease.id(), deadline, client -> client.getLeaseClient()
-                                    .keepAliveOnce(number(lease)))
-                    .getHeader()
-                    .getRaftTerm());
+                                    .keepAliveOnce(number(lease)));
+            // For an unknown lease, etcd's gRPC proxy reports a TTL of -1, which jetcd takes for a success.
+            return response.getTTL() > 0 ? OptionalLong.of(response.getHeader().getRaftTerm()) : OptionalLong.empty();
         } catch (Calls.LeaseGoneException gone) {
             return OptionalLong.empty();
         }

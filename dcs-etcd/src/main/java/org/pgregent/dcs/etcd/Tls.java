@@ -5,18 +5,14 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslProvider;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.BasicFileAttributes;
-import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
-/** The TLS files of the etcd client. They may be replaced at run time when a certificate is renewed. */
+/** The TLS files of the etcd client. Replaced files are used for new connections. An established connection is kept, because etcd may not trust them yet. */
 final class Tls {
 
     private final String section;
@@ -42,25 +38,6 @@ final class Tls {
 
     boolean hasFiles() {
         return cacert.isPresent() || cert.isPresent() || key.isPresent();
-    }
-
-    /** Returns a fingerprint that changes when one of the files is modified, replaced or deleted. */
-    String fingerprint() {
-        List<String> states = Stream.of(cacert, cert, key)
-                .flatMap(Optional::stream)
-                .map(Tls::fingerprint)
-                .toList();
-        return String.join(",", states);
-    }
-
-    private static String fingerprint(Path file) {
-        try {
-            // Follow symbolic links: certificates are often renewed by changing a link's target.
-            BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
-            return attributes.lastModifiedTime() + "/" + attributes.size() + "/" + attributes.fileKey();
-        } catch (IOException gone) {
-            return "unreadable";
-        }
     }
 
     /** All connections share one instance, which keeps the last valid files, so that a failed renewal prevents no reconnect. */

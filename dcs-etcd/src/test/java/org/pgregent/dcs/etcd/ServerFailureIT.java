@@ -9,7 +9,9 @@ import io.etcd.jetcd.lease.LeaseKeepAliveResponse;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -23,6 +25,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
@@ -31,6 +34,8 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
+import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.ServerProcess;
 
 /** Tests the client against a three-server etcd cluster in which one server fails in various ways. */
 @Tag("long")
@@ -201,6 +206,47 @@ class ServerFailureIT {
             cluster.clientProxy(0).drop();
             assertThatThrownBy(() -> dcs.readAll("/lost", SHORT)).isInstanceOf(DcsUnavailableException.class);
             cluster.clientProxy(0).restore();
+        }
+    }
+
+    /** A new connection needs a handshake and a token, which together take more than one server's share of a call. */
+    @Test
+    void aLeaseIsRenewedAlthoughAllServersAreSlowAndRequireAuthentication() throws Exception {
+        cluster.enableAuthentication("agent", "secret");
+        Map<String, Object> section = new HashMap<>(startingAt(0));
+        section.putAll(Map.of("username", "agent", "password", "secret"));
+        try (Dcs dcs = EtcdTestSupport.connect(section)) {
+            Lease lease = dcs.grant(Duration.ofMinutes(10), CALL);
+            for (int member = 0; member < 3; member++) {
+                cluster.clientProxy(member).delay(Duration.ofMillis(800));
+            }
+            assertThatThrownBy(() -> dcs.renew(lease, SHORT)).isInstanceOf(DcsException.class);
+
+            EtcdTestSupport.eventually("a renewal within the default retry_timeout", () -> {
+                try {
+                    return dcs.renew(lease, Duration.ofSeconds(10));
+                } catch (DcsException notYet) {
+                    return false;
+                }
+            });
+        }
+    }
+
+    /** The proxy answers the renewal of an unknown lease with a TTL of -1, where a server answers with 0. */
+    @Test
+    void aLeaseThatIsGoneIsNotRenewedThroughTheGrpcProxy(@TempDir Path directory) throws Exception {
+        String address = "127.0.0.1:" + FreePorts.take();
+        List<String> command = List.of(
+                "etcd", "grpc-proxy", "start", "--endpoints=" + cluster.hosts().get(0), "--listen-addr=" + address);
+        try (ServerProcess proxy = ServerProcess.start("proxy", directory, command);
+                Dcs dcs = EtcdTestSupport.connect(Map.of("proxy", "http://" + address))) {
+            EtcdTestSupport.eventually("the proxy to listen", () -> proxy.log().contains("listening for gRPC"));
+            Lease lease = dcs.grant(Duration.ofMinutes(10), CALL);
+            assertThat(dcs.renew(lease, CALL)).isTrue();
+
+            cluster.ctl(0, "lease", "revoke", lease.id());
+
+            assertThat(dcs.renew(lease, CALL)).isFalse();
         }
     }
 

@@ -214,10 +214,19 @@ class TlsIT {
                     return false;
                 }
             });
+            // In a rotation of the CA, the files may arrive before etcd trusts them. The connection must be kept.
             copy(untrustedCa.issue("agent", "DNS:agent"), cert, key);
+            for (int i = 0; i < 60; i++) {
+                dcs.readAll("/tls", CALL);
+                Thread.sleep(50);
+            }
+            server.kill(0);
+            server.start(0);
             EtcdTestSupport.eventually("the untrusted certificate is rejected", () -> {
                 try {
                     dcs.readAll("/tls", CALL);
+                    return false;
+                } catch (DcsUnavailableException notYet) {
                     return false;
                 } catch (DcsRefusedException refused) {
                     return refused.getMessage().contains("etcd3.cert");

@@ -136,12 +136,7 @@ public final class ZooKeeperDcs implements Dcs {
                 session.awaitConnected(deadline);
                 Duration negotiatedTtl = session.negotiatedTtl();
                 if (!inherited && negotiatedTtl.compareTo(ttl) < 0) {
-                    throw new DcsRefusedException(
-                            "ZooKeeper granted a session timeout of only " + negotiatedTtl.toMillis()
-                                    + " ms instead of the requested "
-                                    + ttl.toMillis()
-                                    + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime)"
-                                    + " or lower ttl");
+                    throw sessionTooShort(negotiatedTtl, ttl);
                 }
                 session.heartbeat().recordRenewal();
                 // A session that connected during this call is alive. Verify an older session with a write.
@@ -176,11 +171,32 @@ public final class ZooKeeperDcs implements Dcs {
             session.get().heartbeat().recordRenewal();
             session.get().awaitConnected(deadline);
             confirm(session.get(), deadline);
+            requireFullTimeout(session.get(), lease);
             return true;
         } catch (SessionEndedException ended) {
             LOG.debug("Could not renew lease {} because the ZooKeeper session has expired", lease.id(), ended);
             return false;
         }
+    }
+
+    /** Each server limits the session timeout when the client connects to it. Another server may allow the full ttl. */
+    private static void requireFullTimeout(Session session, Lease lease) throws DcsException {
+        Duration negotiatedTtl = session.negotiatedTtl();
+        if (negotiatedTtl.compareTo(lease.ttl()) < 0) {
+            DcsRefusedException tooShort = sessionTooShort(negotiatedTtl, lease.ttl());
+            try {
+                session.breakConnection();
+            } catch (IOException e) {
+                tooShort.addSuppressed(e);
+            }
+            throw tooShort;
+        }
+    }
+
+    private static DcsRefusedException sessionTooShort(Duration granted, Duration requested) {
+        return new DcsRefusedException("ZooKeeper granted a session timeout of only " + granted.toMillis()
+                + " ms instead of the requested " + requested.toMillis()
+                + " ms; raise maxSessionTimeout of the servers (20 ticks by default, see tickTime) or lower ttl");
     }
 
     /** Confirms a renewal: waits until the ZooKeeper leader knows of a heartbeat, then commits a no-op write. */

@@ -120,6 +120,25 @@ class ExternalZooKeeperIT {
         }
     }
 
+    /** A server applies its limit at every connect, so the session could expire before the lease's ttl has passed. */
+    @Test
+    void aSessionThatAServerHasShortenedIsNotRenewed() throws Exception {
+        servers = ZooKeeperServer.of(1).started();
+        try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {
+            Lease lease = dcs.grant(Duration.ofSeconds(120), CALL);
+
+            servers.killAll();
+            servers.with("maxSessionTimeout", "60000").started();
+            assertThatThrownBy(() -> dcs.renew(lease, CALL))
+                    .isInstanceOf(DcsRefusedException.class)
+                    .hasMessageContainingAll("60000 ms", "120000 ms", "maxSessionTimeout");
+
+            servers.killAll();
+            servers.with("maxSessionTimeout", "120000").started();
+            assertThat(dcs.renew(lease, CALL)).isTrue();
+        }
+    }
+
     @Test
     void aTtlBelowTheServersMinimumIsRaisedToIt() throws Exception {
         servers = ZooKeeperServer.of(1).with("minSessionTimeout", "20000").started();

@@ -231,7 +231,8 @@ final class LeaderKey {
                 s.cluster().history().map(Versioned::value).orElse(List.of());
         long timeline = pg.wal().timeline().get().number();
         List<HistoryLine> lines = withSkippedNumbers(pg.history(), timeline);
-        if (timeline == 1 || lines.isEmpty() || endsWith(recordedHistory, lines)) {
+        // pg_upgrade returns to timeline 1. The former history would then bar every standby from an election.
+        if (timeline == 1 ? recordedHistory.isEmpty() : lines.isEmpty() || endsWith(recordedHistory, lines)) {
             return Optional.empty();
         }
         List<HistoryEntry> entries = new ArrayList<>();

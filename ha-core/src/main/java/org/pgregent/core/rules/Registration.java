@@ -6,6 +6,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.TaskKind;
@@ -36,6 +37,10 @@ final class Registration {
             return Optional.empty();
         }
         SystemId id = s.postgres().systemId().get();
+        if (s.paused()) {
+            // A running primary then takes the leader key and writes the initialize key, as in Patroni.
+            return s.postgres().isPrimary() && !claimed ? forgetFormerCluster(s, id) : Optional.empty();
+        }
         return claimed ? preemptBootstrap(s, id, key.get().version()) : register(s, id);
     }
 
@@ -63,24 +68,17 @@ final class Registration {
 
     private static Optional<Decision> register(Situation s, SystemId id) {
         boolean belongs = belongs(s, id);
-        boolean wasPrimary = s.postgres().isPrimary()
-                || s.postgres().isStopped()
-                        && !s.postgres().standbySignal()
-                        && s.postgres().control().map(Control::wasPrimary).orElse(false);
-        // This node's system ID has changed. If the DCS still has other keys, assume pg_upgrade, after which only the
-        // initialize key is deleted. If the DCS is empty, assume that the data directory was replaced.
-        Optional<SystemId> before = s.node().membership().here().filter(known -> !known.equals(id));
-        boolean upgraded = wasPrimary && before.isPresent() && !s.cluster().isBlank();
+        boolean wasPrimary = wasPrimary(s);
         Duration leaderless =
                 s.now().since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()));
         boolean cascaded = s.postgres().upstream().filter(s.cluster()::isMember).isPresent();
         // The delay, in units of ttl/2, is shortest for known members, so that they write the initialize key first.
-        int halfTtls = before.isPresent() ? 4 : belongs && !cascaded ? 1 : 2;
+        int halfTtls = hasAnotherSystemId(s, id) ? 4 : belongs && !cascaded ? 1 : 2;
         Duration delay = s.settings().ttl().multipliedBy(halfTtls).dividedBy(2);
         // An existing standby may found a standby cluster, because that promotes nothing.
         boolean foundsStandbyCluster = s.inStandbyCluster() && !belongs;
         // A running primary registers without delay, because it may have WAL that the other nodes lack.
-        if (!s.postgres().isPrimary() && !upgraded && !foundsStandbyCluster && leaderless.compareTo(delay) <= 0) {
+        if (!s.postgres().isPrimary() && !wasUpgraded(s, id) && !foundsStandbyCluster && leaderless.compareTo(delay) <= 0) {
             return s.waitBecause("No initialize key in DCS; waiting for the primary to register", SOON);
         }
         boolean mistyped =
@@ -88,18 +86,45 @@ final class Registration {
         if (!belongs && !foundsStandbyCluster && (!wasPrimary || mistyped)) {
             return exitAsNonMember(s);
         }
-        if (upgraded
-                && (s.cluster().history().isPresent() || s.cluster().status().isPresent())) {
-            return s.then(
-                    new Action.ForgetFormerCluster(),
-                    "the system ID is now %s and was %s before: deleting the former cluster's state from the DCS"
-                            .formatted(id, before.get()));
-        }
-        return (wasPrimary ? Optional.<Decision>empty() : waitIfUpstreamRuns(s))
+        return (wasPrimary ? forgetFormerCluster(s, id) : waitIfUpstreamRuns(s))
                 .or(() -> s.then(
                         new Action.ClaimInitialize(id.value()),
                         "the DCS has no initialize key: registering system ID " + id,
                         resetElectionDelay(s)));
+    }
+
+    private static boolean wasPrimary(Situation s) {
+        return s.postgres().isPrimary()
+                || s.postgres().isStopped()
+                        && !s.postgres().standbySignal()
+                        && s.postgres().control().map(Control::wasPrimary).orElse(false);
+    }
+
+    private static boolean hasAnotherSystemId(Situation s, SystemId id) {
+        return s.node().membership().here().isPresent() && !belongs(s, id);
+    }
+
+    /**
+     * Detects pg_upgrade, after which an operator deletes only the initialize key. If the DCS is empty, a changed system
+     * ID means that the data directory was replaced. A new data_dir has a new state directory, which lacks the former
+     * ID. The sign is then that pg_upgrade continues the WAL positions of the former cluster on timeline 1.
+     */
+    private static boolean wasUpgraded(Situation s, SystemId id) {
+        Optional<Lsn> end = s.postgres().isPrimary() ? s.postgres().wal().position() : s.postgres().shutdownCheckpoint();
+        boolean continuesOnFirstTimeline = s.node().membership().here().isEmpty()
+                && s.node().membership().elsewhere().isEmpty()
+                && s.postgres().control().filter(control -> control.timeline().number() == 1).isPresent()
+                && s.cluster().timeline().filter(last -> last.number() > 1).isPresent()
+                && end.flatMap(own -> s.cluster().optime().filter(own::isAfter)).isPresent();
+        return wasPrimary(s) && !s.cluster().isBlank() && (hasAnotherSystemId(s, id) || continuesOnFirstTimeline);
+    }
+
+    private static Optional<Decision> forgetFormerCluster(Situation s, SystemId id) {
+        return wasUpgraded(s, id) && (s.cluster().history().isPresent() || s.cluster().status().isPresent())
+                ? s.then(
+                        new Action.ForgetFormerCluster(),
+                        "the system ID has changed to %s, as after pg_upgrade: deleting the former cluster's state from the DCS".formatted(id))
+                : Optional.empty();
     }
 
     /** Restarts the election delay, so that members with more WAL have time to write their member keys. */

@@ -124,8 +124,7 @@ public final class RuleBook {
                     rule(
                                     "the initialize key is missing: a node that belonged to the cluster writes it again",
                                     Registration::registerAgain)
-                            .withRemedy(Remedies.REGISTRATION)
-                            .notInPause()),
+                            .withRemedy(Remedies.REGISTRATION)),
             ruleGroup(
                     "The DCS is not accessible",
                     s -> !s.cluster().reachable(),

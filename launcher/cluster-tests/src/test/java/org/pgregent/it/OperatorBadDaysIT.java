@@ -2,8 +2,13 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
+import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests that a three-node cluster recovers from operator mistakes and from a second failure during recovery. */
@@ -22,6 +27,72 @@ class OperatorBadDaysIT extends SharedCluster {
         awaitInLogAfter(standby, () -> shell(standby, "pg_ctl promote -W -s -D data"), "pg_rewind exit code=0");
 
         assertPrimaryUndisturbed();
+    }
+
+    @Test
+    void aCleanerOfTemporaryFilesDeletesThePasswordFile() throws Exception {
+        Files.delete(standby.directory().resolve("pgpass.agent"));
+
+        harness.awaitValue(primary, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication");
+
+        assertThat(awaitHealthy()).isEqualTo(primary);
+    }
+
+    /** Patroni's documentation lets the operator delete only the /initialize key, which keeps /history. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void pgUpgradeRunsWhileTheAgentsAreStopped(boolean leaseExpires) throws Exception {
+        switchOver(primary, standby);
+        DemoNode upgraded = standby;
+        List<DemoNode> others = harness.nodesExcept(upgraded);
+        for (DemoNode node : others) {
+            harness.terminate(node);
+            shell(node, "rm -r data");
+        }
+        harness.terminate(upgraded);
+        pgUpgrade(upgraded);
+        // The default state directory changes with data_dir, and the record of the node's membership is left behind.
+        Files.delete(upgraded.stateDir().resolve("cluster"));
+        delete("initialize");
+        if (leaseExpires) {
+            TimeUnit.NANOSECONDS.sleep(ClusterHarness.LEASE_EXPIRY_NANOS);
+        }
+
+        harness.start(upgraded);
+
+        assertThat(harness.leader()).isEqualTo(upgraded);
+        for (DemoNode node : others) {
+            harness.start(node);
+        }
+        switchOver(awaitHealthy(), others.get(0));
+    }
+
+    @Test
+    void pgUpgradeRunsInAPausedCluster() throws Exception {
+        switchOver(primary, standby);
+        DemoNode upgraded = standby;
+        awaitHealthy();
+        awaitInLogAfter(upgraded, () -> SyncSteps.patch(harness, "{\"pause\": true}"), "PAUSE: ");
+        shell(upgraded, "pg_ctl stop -s -D data");
+        pgUpgrade(upgraded);
+        delete("initialize");
+
+        shell(upgraded, "pg_ctl start -s -D data -l upgraded.log");
+
+        assertThat(harness.leader()).isEqualTo(upgraded);
+        for (DemoNode node : harness.nodesExcept(upgraded)) {
+            shell(node, "pg_ctl stop -s -D data && rm -r data");
+        }
+        SyncSteps.patch(harness, "{\"pause\": null}");
+    }
+
+    /** An upgrade to the same version has the same effects: a new system identifier, and timeline 1. */
+    private void pgUpgrade(DemoNode node) throws Exception {
+        shell(node, """
+                set -e; unset PGHOST PGPORT; rm -rf former
+                initdb -N -A trust -U postgres --data-checksums -E UTF8 -D upgraded > /dev/null
+                pg_upgrade -N -U postgres -b "${PATH%%:*}" -d data -D upgraded > upgrade.log || { cat upgrade.log; false; }
+                cp data/postgresql*.conf data/pg_*.conf upgraded/; mv data former; mv upgraded data""");
     }
 
     @Test

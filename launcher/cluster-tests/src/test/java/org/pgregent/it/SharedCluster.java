@@ -171,6 +171,10 @@ abstract class SharedCluster {
         }
     }
 
+    void delete(String key) throws Exception {
+        etcd.ctl(0, "del", "/service/demo/" + key);
+    }
+
     /** Sets a key in a section of the node's YAML file, and reloads the agent if it runs. Null removes the key. */
     void setLocally(DemoNode node, String section, String key, Object value) throws Exception {
         harness.edit(node, config -> {

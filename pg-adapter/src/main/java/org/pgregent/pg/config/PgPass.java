@@ -16,6 +16,8 @@ import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.PgVersions;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Writes the password files that libpq reads in client programs and the WAL receiver, so that no password appears on a
@@ -23,6 +25,7 @@ import org.pgregent.pg.process.PgVersions;
  */
 public final class PgPass {
 
+    private static final Logger LOG = LoggerFactory.getLogger(PgPass.class);
     private static final String SERVICE = "pgregent";
 
     private final Path file;
@@ -86,6 +89,18 @@ public final class PgPass {
 
     public void write(Upstream upstream) throws PostgresException {
         write(file, content(upstream));
+    }
+
+    /** Writes the file again if it is gone, for example because it is in /tmp and a cleaner has deleted it. */
+    public void restore(Upstream upstream) {
+        try {
+            if (Files.notExists(file)) {
+                write(upstream);
+                LOG.warn("The password file {} was missing and has been written again", file);
+            }
+        } catch (PostgresException e) {
+            LOG.warn("The standby cannot authenticate to its upstream: {}", e.getMessage());
+        }
     }
 
     private static void write(Path file, String content) throws PostgresException {
