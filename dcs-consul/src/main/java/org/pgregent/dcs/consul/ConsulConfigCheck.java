@@ -44,7 +44,9 @@ final class ConsulConfigCheck {
                 LOG.info(
                         "Could not check the configuration of the Consul agent at {} (status {}); the token needs"
                                 + " agent:read for that. It should have {}",
-                        settings.address(), answer.status(), STAYS);
+                        settings.address(),
+                        answer.status(),
+                        STAYS);
                 return;
             }
             if (electsSlowly(answer.body())) {
@@ -57,7 +59,8 @@ final class ConsulConfigCheck {
                 LOG.warn(
                         "The Consul agent at {} leaves the Consul cluster when it is stopped, which invalidates this node's"
                                 + " lease immediately; set {} in its configuration",
-                        settings.address(), STAYS);
+                        settings.address(),
+                        STAYS);
             }
         } catch (DcsException | JsonParseException | IllegalStateException | DateTimeParseException e) {
             LOG.debug("Could not read the Consul agent's configuration from /v1/agent/self", e);

@@ -103,7 +103,8 @@ final class ConsulDcs implements Dcs {
 
     @Override
     public void useCredentials(Map<String, Object> reloaded) throws DcsException {
-        Optional<String> token = ConsulSettings.parse(settings.section(), reloaded).token();
+        Optional<String> token =
+                ConsulSettings.parse(settings.section(), reloaded).token();
         http.useToken(token);
         watchHttp.useToken(token);
     }

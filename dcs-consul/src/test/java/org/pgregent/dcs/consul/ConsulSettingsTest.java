@@ -190,8 +190,11 @@ class ConsulSettingsTest {
     void detectsAConsulAgentThatLeavesWhenStopped() {
         assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":true}}"))
                 .isTrue();
-        assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":false}}")).isTrue();
-        assertThat(ConsulConfigCheck.leavesWhenStopped("{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":true}}"))
+        assertThat(ConsulConfigCheck.leavesWhenStopped(
+                        "{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":false}}"))
+                .isTrue();
+        assertThat(ConsulConfigCheck.leavesWhenStopped(
+                        "{\"DebugConfig\":{\"LeaveOnTerm\":false,\"SkipLeaveOnInt\":true}}"))
                 .isFalse();
         assertThat(ConsulConfigCheck.leavesWhenStopped("{}")).isFalse();
     }

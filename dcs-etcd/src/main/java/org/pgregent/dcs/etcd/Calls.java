@@ -92,7 +92,8 @@ final class Calls {
                 Connection connection = connector.acquire(deadline);
                 Attempt attempt = new Attempt(deadline);
                 try {
-                    int untriedServers = Math.max(1, Math.min(MAX_SHARES, endpoints.all(deadline).size() - tried.size()));
+                    int untriedServers = Math.max(
+                            1, Math.min(MAX_SHARES, endpoints.all(deadline).size() - tried.size()));
                     T answer = attempt.run(connection.client(), request, deadline.leftNanos() / untriedServers);
                     connector.recordResponse(connection);
                     verifiedServers.add(connection.server());
@@ -160,11 +161,12 @@ final class Calls {
         }
 
         private void abandonConnection(AttemptFailedException failure, Connection connection) throws DcsException {
-            // A new connection is expensive when etcd is slow. So keep this one after its first timeout in a row, if there is no other server or this one had little time.
+            // A new connection is expensive when etcd is slow. So keep this one after its first timeout in a row, if
+            // there is no other server or this one had little time.
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
             if (connection.recordFailure() > 1
                     || !slow
-                    || endpoints.all(deadline).size() > 1 && !sentLate) {
+                    || endpoints.all(deadline).size() > 1 && !(sentLate && connection.excuseOnce())) {
                 connector.switchServer(connection);
             }
         }

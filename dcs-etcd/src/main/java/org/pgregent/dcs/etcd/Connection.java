@@ -25,6 +25,7 @@ final class Connection {
     private final Client client;
     private int users;
     private boolean retired;
+    private boolean excused;
     private int unanswered;
 
     private Connection(Endpoint server, Client client) {
@@ -107,6 +108,13 @@ final class Connection {
 
     synchronized void recordResponse() {
         unanswered = 0;
+    }
+
+    /** Returns true only at the first call, so that a server that is always slow is given up. */
+    synchronized boolean excuseOnce() {
+        boolean first = !excused;
+        excused = true;
+        return first;
     }
 
     synchronized int recordFailure() {

@@ -34,7 +34,8 @@ final class Failures {
     }
 
     /** Returns the exception for a request that etcd rejected without executing it; empty for other failures. */
-    Optional<DcsException> rejection(AttemptFailedException failure, String operation, Optional<EtcdSettings.Login> credentials) {
+    Optional<DcsException> rejection(
+            AttemptFailedException failure, String operation, Optional<EtcdSettings.Login> credentials) {
         String section = settings.section();
         String user = credentials.map(login -> "'" + login.user() + "'").orElse("not set");
         if (hasMessage(failure, "invalid user ID or password")) {

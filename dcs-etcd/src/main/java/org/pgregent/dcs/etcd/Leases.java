@@ -84,8 +84,8 @@ final class Leases {
     private OptionalLong keepAlive(Lease lease, DcsDeadline deadline) throws DcsException {
         try {
             LeaseKeepAliveResponse response = calls.call(
-                            Calls.Kind.WRITE, "renew lease " + lease.id(), deadline, client -> client.getLeaseClient()
-                                    .keepAliveOnce(number(lease)));
+                    Calls.Kind.WRITE, "renew lease " + lease.id(), deadline, client -> client.getLeaseClient()
+                            .keepAliveOnce(number(lease)));
             // For an unknown lease, etcd's gRPC proxy reports a TTL of -1, which jetcd takes for a success.
             return response.getTTL() > 0 ? OptionalLong.of(response.getHeader().getRaftTerm()) : OptionalLong.empty();
         } catch (Calls.LeaseGoneException gone) {

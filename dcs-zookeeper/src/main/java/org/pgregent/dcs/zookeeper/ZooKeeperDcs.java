@@ -46,6 +46,7 @@ public final class ZooKeeperDcs implements Dcs {
     private final Watches watches = new Watches();
     private final Sessions sessions;
     private final ReentrantLock granting = new ReentrantLock();
+    private volatile long renewedNanos;
     private final Optional<EmbeddedServerSupervisor> embedded;
 
     /** Creates a client without an embedded server. */
@@ -146,6 +147,7 @@ public final class ZooKeeperDcs implements Dcs {
                 session.saved().write(stateDir);
                 sessions.use(session);
                 used = true;
+                renewedNanos = System.nanoTime();
                 return new Lease(session.name(), negotiatedTtl, settings.slack());
             } catch (SessionEndedException ended) {
                 LOG.info("Opening a new session: {}", ended.getMessage());
@@ -171,7 +173,11 @@ public final class ZooKeeperDcs implements Dcs {
             session.get().heartbeat().recordRenewal();
             session.get().awaitConnected(deadline);
             confirm(session.get(), deadline);
-            requireFullTimeout(session.get(), lease);
+            if (session.get().negotiatedTtl().compareTo(lease.ttl()) < 0) {
+                refuseShortenedSession(session.get(), lease, deadline);
+                return false;
+            }
+            renewedNanos = System.nanoTime();
             return true;
         } catch (SessionEndedException ended) {
             LOG.debug("Could not renew lease {} because the ZooKeeper session has expired", lease.id(), ended);
@@ -179,18 +185,21 @@ public final class ZooKeeperDcs implements Dcs {
         }
     }
 
-    /** Each server limits the session timeout when the client connects to it. Another server may allow the full ttl. */
-    private static void requireFullTimeout(Session session, Lease lease) throws DcsException {
-        Duration negotiatedTtl = session.negotiatedTtl();
-        if (negotiatedTtl.compareTo(lease.ttl()) < 0) {
-            DcsRefusedException tooShort = sessionTooShort(negotiatedTtl, lease.ttl());
-            try {
-                session.breakConnection();
-            } catch (IOException e) {
-                tooShort.addSuppressed(e);
-            }
-            throw tooShort;
+    /**
+     * Each server limits the session timeout when the client connects to it, so the client tries another. Reconnecting
+     * keeps the session alive, and with it the leader key. It is therefore closed when the lease would have expired.
+     */
+    private void refuseShortenedSession(Session session, Lease lease, DcsDeadline deadline) throws DcsException {
+        DcsRefusedException tooShort = sessionTooShort(session.negotiatedTtl(), lease.ttl());
+        if (System.nanoTime() - renewedNanos > lease.ttl().toNanos() && session.closeSession(deadline)) {
+            return;
         }
+        try {
+            session.breakConnection();
+        } catch (IOException e) {
+            tooShort.addSuppressed(e);
+        }
+        throw tooShort;
     }
 
     private static DcsRefusedException sessionTooShort(Duration granted, Duration requested) {

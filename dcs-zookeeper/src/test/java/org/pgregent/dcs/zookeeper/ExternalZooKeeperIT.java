@@ -140,6 +140,29 @@ class ExternalZooKeeperIT {
     }
 
     @Test
+    void aSessionThatStaysShortenedEndsWithItsLease() throws Exception {
+        servers = ZooKeeperServer.of(1).started();
+        try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {
+            Lease lease = dcs.grant(TTL, CALL);
+
+            servers.killAll();
+            servers.with("maxSessionTimeout", "14000").started();
+
+            long end = System.nanoTime() + TTL.multipliedBy(8).toNanos();
+            while (true) {
+                try {
+                    assertThat(dcs.renew(lease, CALL)).isFalse();
+                    return;
+                } catch (DcsException refusedOrReconnecting) {
+                    assertThat(System.nanoTime() - end)
+                            .as("the session is kept alive")
+                            .isNegative();
+                }
+            }
+        }
+    }
+
+    @Test
     void aTtlBelowTheServersMinimumIsRaisedToIt() throws Exception {
         servers = ZooKeeperServer.of(1).with("minSessionTimeout", "20000").started();
         try (Dcs dcs = connect(servers.hosts().get(0), Map.of())) {

@@ -150,8 +150,9 @@ final class ActionExecutor {
                             atOrAbsent(record.seenVersion()),
                             Optional.empty(),
                             c.budget().nextTimeout()));
-        } else if (action instanceof Action.ForgetFormerCluster) {
-            return forgetFormerCluster(c);
+        } else if (action instanceof Action.ForgetFormerCluster forget) {
+            // Register at once, or a standby with the former data would do so, and be elected without the /sync key.
+            return forgetFormerCluster(c) && claimInitialize(forget.systemId().value(), c);
         } else if (action instanceof Action.WithdrawInitialize withdraw) {
             return written(
                     "initialize",
@@ -417,7 +418,13 @@ final class ActionExecutor {
     private boolean queryPeers(Action.ProbeMembers query, Context c) {
         peers.query(
                 query.names().stream()
-                        .flatMap(name -> c.cluster().member(name).or(() -> lastLeader.filter(m -> m.name().equals(name))).stream())
+                        .flatMap(
+                                name -> c
+                                        .cluster()
+                                        .member(name)
+                                        .or(() ->
+                                                lastLeader.filter(m -> m.name().equals(name)))
+                                        .stream())
                         .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
                         .toList(),
                 c.settings().memberTimeout());

@@ -204,7 +204,9 @@ final class PostgresTasks {
                 postgres.stop(StopMode.IMMEDIATE, STOP);
                 // Check again, because before_stop may have taken minutes and the source may have failed meanwhile.
                 postgres.requireReachable(pg, reinit.source(), QUERY);
-                PostgresSettings cloning = reinit.baseBackupOnly() ? pg.withReplicaMethods(List.of()) : pg.forCloning(Optional.of(reinit.source()));
+                PostgresSettings cloning = reinit.baseBackupOnly()
+                        ? pg.withReplicaMethods(List.of())
+                        : pg.forCloning(Optional.of(reinit.source()));
                 ReplicaMethod first = ReplicaMethod.of(cloning.dynamic()).get(0);
                 if (first.keepsData() && !first.isBaseBackup()) {
                     postgres.keepDataForClone();

@@ -36,8 +36,10 @@ public final class FormerPrimary {
      * node has ended does not query it, because a lost machine would delay every election by a timeout.
      */
     static Optional<NodeName> withoutMemberKey(Situation s) {
-        Optional<NodeName> disconnectedFrom =
-                s.postgres().upstream().map(Upstream::name).filter(any -> !s.postgres().isStreaming());
+        Optional<NodeName> disconnectedFrom = s.postgres()
+                .upstream()
+                .map(Upstream::name)
+                .filter(any -> !s.postgres().isStreaming());
         return s.memory()
                 .dcs()
                 .lastLeader()
@@ -47,7 +49,8 @@ public final class FormerPrimary {
                         && !disconnectedFrom.equals(Optional.of(name))
                         && !s.inStandbyCluster()
                         // In maintenance mode, no guard stops a primary when its lease would have expired.
-                        && (s.paused() || leaderlessFor(s).compareTo(s.settings().ttl()) < 0));
+                        && (s.paused()
+                                || leaderlessFor(s).compareTo(s.settings().ttl()) < 0));
     }
 
     /**
@@ -130,11 +133,14 @@ public final class FormerPrimary {
      */
     static Optional<String> checkStartingMembers(Situation s) {
         Duration limit = s.settings().ttl().plus(s.settings().startTimeout());
-        if (s.cluster().status().isPresent() || s.inStandbyCluster() || leaderlessFor(s).compareTo(limit) > 0) {
+        if (s.cluster().status().isPresent()
+                || s.inStandbyCluster()
+                || leaderlessFor(s).compareTo(limit) > 0) {
             return Optional.empty();
         }
         return s.cluster().members().stream()
-                .filter(m -> !m.name().equals(s.me()) && m.hasData() && !m.tags().noFailover())
+                .filter(m ->
+                        !m.name().equals(s.me()) && m.hasData() && !m.tags().noFailover())
                 .filter(m -> m.state().equals("starting") || m.state().equals("stopped"))
                 .findFirst()
                 .map(m ->

@@ -38,7 +38,7 @@ final class Registration {
         }
         SystemId id = s.postgres().systemId().get();
         if (s.paused()) {
-            // A running primary then takes the leader key and writes the initialize key, as in Patroni.
+            // The former cluster's history would keep an upgraded primary from taking the leader key.
             return s.postgres().isPrimary() && !claimed ? forgetFormerCluster(s, id) : Optional.empty();
         }
         return claimed ? preemptBootstrap(s, id, key.get().version()) : register(s, id);
@@ -78,7 +78,10 @@ final class Registration {
         // An existing standby may found a standby cluster, because that promotes nothing.
         boolean foundsStandbyCluster = s.inStandbyCluster() && !belongs;
         // A running primary registers without delay, because it may have WAL that the other nodes lack.
-        if (!s.postgres().isPrimary() && !wasUpgraded(s, id) && !foundsStandbyCluster && leaderless.compareTo(delay) <= 0) {
+        if (!s.postgres().isPrimary()
+                && !wasUpgraded(s, id)
+                && !foundsStandbyCluster
+                && leaderless.compareTo(delay) <= 0) {
             return s.waitBecause("No initialize key in DCS; waiting for the primary to register", SOON);
         }
         boolean mistyped =
@@ -110,20 +113,29 @@ final class Registration {
      * ID. The sign is then that pg_upgrade continues the WAL positions of the former cluster on timeline 1.
      */
     private static boolean wasUpgraded(Situation s, SystemId id) {
-        Optional<Lsn> end = s.postgres().isPrimary() ? s.postgres().wal().position() : s.postgres().shutdownCheckpoint();
+        Optional<Lsn> end = s.postgres().isPrimary()
+                ? s.postgres().wal().position()
+                : s.postgres().shutdownCheckpoint();
         boolean continuesOnFirstTimeline = s.node().membership().here().isEmpty()
                 && s.node().membership().elsewhere().isEmpty()
-                && s.postgres().control().filter(control -> control.timeline().number() == 1).isPresent()
+                && s.postgres()
+                        .control()
+                        .filter(control -> control.timeline().number() == 1)
+                        .isPresent()
                 && s.cluster().timeline().filter(last -> last.number() > 1).isPresent()
                 && end.flatMap(own -> s.cluster().optime().filter(own::isAfter)).isPresent();
         return wasPrimary(s) && !s.cluster().isBlank() && (hasAnotherSystemId(s, id) || continuesOnFirstTimeline);
     }
 
     private static Optional<Decision> forgetFormerCluster(Situation s, SystemId id) {
-        return wasUpgraded(s, id) && (s.cluster().history().isPresent() || s.cluster().status().isPresent())
+        return wasUpgraded(s, id)
+                        && (s.cluster().history().isPresent()
+                                || s.cluster().status().isPresent())
                 ? s.then(
-                        new Action.ForgetFormerCluster(),
-                        "the system ID has changed to %s, as after pg_upgrade: deleting the former cluster's state from the DCS".formatted(id))
+                        new Action.ForgetFormerCluster(id),
+                        "the system ID has changed to %s, as after pg_upgrade: deleting the former cluster's state from the DCS"
+                                .formatted(id),
+                        resetElectionDelay(s))
                 : Optional.empty();
     }
 

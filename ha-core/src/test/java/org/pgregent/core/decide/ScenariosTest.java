@@ -126,8 +126,8 @@ class ScenariosTest {
 
     @Test
     void aRenewalThatBecameDueDuringTheCycleBeginsTheNextCycleAtOnce() {
-        Decision decision = Scenario.parse(
-                        List.of("cluster leader=n1 optime=100 published=n1:100", "node primary lease=12s", "memory led"))
+        Decision decision = Scenario.parse(List.of(
+                        "cluster leader=n1 optime=100 published=n1:100", "node primary lease=12s", "memory led"))
                 .decide(DECIDER);
 
         assertThat(decision.action()).isInstanceOf(Action.Wait.class);

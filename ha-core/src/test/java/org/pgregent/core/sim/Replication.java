@@ -121,7 +121,8 @@ final class Replication {
     private void readArchive(SimNode node) {
         PgServer standby = node.postgres();
         cluster.primary()
-                .or(() -> cluster.otherSite().server().filter(site -> cluster.otherSite().isPrimary()))
+                .or(() -> cluster.otherSite().server().filter(site -> cluster.otherSite()
+                        .isPrimary()))
                 .map(SimNode::postgres)
                 .filter(primary -> primary.systemId.equals(standby.systemId) && !node.isFrozen() && !standby.diskFull())
                 .map(primary -> primary.wal.backTo(primary.wal.lsn() / ARCHIVED_BYTES * ARCHIVED_BYTES))

@@ -334,7 +334,8 @@ final class SimNode {
 
     /** Returns whether the agent has been shutting down since that time, while another member could become leader. */
     boolean shutsDownWithSuccessor(long since) {
-        return shutDownAt <= since && agent.map(SimAgent::shutsDownWithSuccessor).orElse(false);
+        return shutDownAt <= since
+                && agent.map(SimAgent::shutsDownWithSuccessor).orElse(false);
     }
 
     void heal() {

@@ -209,7 +209,10 @@ class WipedDcsTest {
         List<SimNode> standbys = standbys();
         SimNode primary = cluster.primary().orElseThrow();
         cluster.network()
-                .cut(primary.index(), cluster.network().dcs(), cluster.scheduler().now() + 90 * SECOND);
+                .cut(
+                        primary.index(),
+                        cluster.network().dcs(),
+                        cluster.scheduler().now() + 90 * SECOND);
 
         cluster.faults().mistakes().revokeLeadersLease();
         runFor(5);

@@ -144,36 +144,40 @@ class DcsBadDaysIT {
         try (ConsulServer consul = ConsulServer.start(directory, ConsulServer.Options.acl(management));
                 ClusterHarness harness = ClusterHarness.create("consul-token", 1, DEFAULTS)) {
             String host = consul.section(0).get("host").toString();
-            List<String> tokens = List.of("env", "CONSUL_HTTP_ADDR=" + host, "CONSUL_HTTP_TOKEN=" + management, "consul", "acl", "token");
+            List<String> tokens = List.of(
+                    "env", "CONSUL_HTTP_ADDR=" + host, "CONSUL_HTTP_TOKEN=" + management, "consul", "acl", "token");
             run(tokens, "create", "-accessor=" + accessor, "-secret=" + expiring, "-policy-name=global-management");
             harness.withDcs("consul", Map.of("host", host, "token", expiring, "register_service", true))
-                    .started().startWriters();
+                    .started()
+                    .startWriters();
 
             assertWritesContinue(harness, primary -> {
                 reload(harness, primary, "consul", Map.of("token", management));
                 run(tokens, "delete", "-id=" + accessor);
             });
-            assertThat(harness.logOf(harness.leader()).lines().filter(line -> line.contains("Register service")))
-                    .as("the registration is repeated with the new token")
-                    .hasSizeGreaterThan(1);
+            harness.await("a registration with the new token", () -> harness.logOf(harness.leader())
+                    .matches("(?s).*The new DCS credentials work.*Register service.*"));
         }
     }
 
     @Test
-    void theEtcdUserIsReplaced() throws Exception {
+    void theEtcdPasswordIsChangedAfterTheReload() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = ClusterHarness.create("etcd-user", 1, DEFAULTS)) {
-            etcd.enableAuthentication("expiring", "old");
+            etcd.enableAuthentication("agent", "old");
             Map<String, Object> section = new HashMap<>(etcd.section());
-            section.putAll(Map.of("username", "expiring", "password", "old"));
+            section.putAll(Map.of("username", "agent", "password", "old"));
             harness.withDcs("etcd3", section).started().startWriters();
 
-            assertWritesContinue(harness, primary -> reload(harness, primary, "etcd3", Map.of("password", "mistyped")));
-            assertThat(harness.logOf(harness.leader())).contains("The previous DCS credentials stay in use");
+            assertWritesContinue(harness, primary -> reload(harness, primary, "etcd3", Map.of("password", "new")));
+            harness.awaitInLog(harness.leader(), "The new DCS credentials do not work");
+
             assertWritesContinue(harness, primary -> {
-                reload(harness, primary, "etcd3", Map.of("username", "root", "password", "root"));
-                assertThat(etcd.ctl(0, "user", "delete", "expiring")).contains("deleted");
+                etcd.ctl(0, "user", "delete", "agent");
+                etcd.ctl(0, "user", "add", "agent:new");
+                etcd.ctl(0, "user", "grant-role", "agent", "keys");
             });
+            harness.awaitInLog(harness.leader(), "The new DCS credentials work");
         }
     }
 

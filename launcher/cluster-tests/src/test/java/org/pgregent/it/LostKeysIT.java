@@ -234,7 +234,8 @@ class LostKeysIT {
 
             harness.start(primary);
             harness.start(stale);
-            harness.await("the election", () -> harness.logOf(stale).matches("(?s).*(may have more WAL|promoted self).*"));
+            harness.await(
+                    "the election", () -> harness.logOf(stale).matches("(?s).*(may have more WAL|promoted self).*"));
             TimeUnit.SECONDS.sleep(TTL);
             Files.createFile(recovered);
 

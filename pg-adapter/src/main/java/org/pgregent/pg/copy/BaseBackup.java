@@ -113,8 +113,8 @@ public final class BaseBackup {
     }
 
     private List<String> command(Path program, int major, List<String> options, Upstream source) {
-        List<String> command = new ArrayList<>(
-                List.of(program.toString(), "--pgdata=" + config.dataDir(), "-X", "stream"));
+        List<String> command =
+                new ArrayList<>(List.of(program.toString(), "--pgdata=" + config.dataDir(), "-X", "stream"));
         if (!options.contains("no-estimate-size")) {
             command.add("--progress");
         }

@@ -241,7 +241,8 @@ public final class PgRewind {
         files.write(settings, standby, deadline);
     }
 
-    private List<String> command(Upstream leader, int major, Deadline deadline) throws PostgresException, InterruptedException {
+    private List<String> command(Upstream leader, int major, Deadline deadline)
+            throws PostgresException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(
                 programs.find("pg_rewind").toString(),
                 "-D",
@@ -251,7 +252,9 @@ public final class PgRewind {
                 ConnInfo.of(leader, user(), config.name().value(), Optional.empty(), major)));
         boolean configElsewhere = !config.directories().configDir().equals(config.dataDir());
         boolean knowsConfigFile = PgVersions.REWIND_CONFIG_FILE.isIn(major);
-        if (PgVersions.REWIND_RESTORES_WAL.isIn(major) && (!configElsewhere || knowsConfigFile) && hasRestoreCommand(deadline)) {
+        if (PgVersions.REWIND_RESTORES_WAL.isIn(major)
+                && (!configElsewhere || knowsConfigFile)
+                && hasRestoreCommand(deadline)) {
             command.add("--restore-target-wal");
         }
         if (configElsewhere && knowsConfigFile) {
@@ -265,7 +268,9 @@ public final class PgRewind {
         try {
             return !walArchiver.setting("restore_command", deadline).isBlank();
         } catch (PostgresException e) {
-            LOG.warn("Running pg_rewind without the archive, because restore_command cannot be read: {}", e.getMessage());
+            LOG.warn(
+                    "Running pg_rewind without the archive, because restore_command cannot be read: {}",
+                    e.getMessage());
             return false;
         }
     }

@@ -8,7 +8,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -20,7 +19,6 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.launcher.config.ConfigReloader;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.ServerConfig;
@@ -42,7 +40,6 @@ import org.slf4j.LoggerFactory;
 public final class Node implements NodeLifecycle {
 
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
-    private static final Duration ACCESS_CHECK_TIMEOUT = Duration.ofSeconds(5);
 
     private final LauncherConfig config;
     private final List<String> hints;
@@ -54,8 +51,7 @@ public final class Node implements NodeLifecycle {
     private final AtomicReference<Agent> agent = new AtomicReference<>();
     private final AtomicReference<RestServer> rest = new AtomicReference<>();
     private final List<Consumer<StatusBoard.Cycle>> watchers = new ArrayList<>();
-    private volatile Optional<Dcs> dcs = Optional.empty();
-    private Map<String, Object> dcsSettings;
+    private volatile Optional<DcsCredentials> credentials = Optional.empty();
     private Optional<LauncherConfig> changed = Optional.empty();
     private Optional<Runnable> onListening = Optional.empty();
 
@@ -67,7 +63,6 @@ public final class Node implements NodeLifecycle {
             Consumer<LauncherConfig> reloadListener) {
         this.reloadListener = reloadListener;
         this.config = config;
-        this.dcsSettings = config.dcs().settings();
         this.hints = config.hints(catalog);
         this.reload = new ConfigReloader(source, catalog, config, this::reconfigure);
         this.injector = Guice.createInjector(Stage.DEVELOPMENT, new Wiring(config, reload::run));
@@ -116,6 +111,7 @@ public final class Node implements NodeLifecycle {
     }
 
     private int runWithLocks() throws ConfigException {
+        Optional<Dcs> dcs = Optional.empty();
         try (PgPostgres postgres = injector.getInstance(PgPostgres.class);
                 GuardProcess guard = injector.getInstance(GuardProcess.class)) {
             LOG.debug("Created the PostgreSQL adapter {} and the guard client {}", postgres, guard);
@@ -130,6 +126,8 @@ public final class Node implements NodeLifecycle {
                     DcsPorts.requireFree(config);
                 }
                 dcs = Optional.of(injector.getInstance(Dcs.class));
+                credentials =
+                        Optional.of(new DcsCredentials(dcs.get(), config.dcs().settings()));
                 applyPendingReload();
                 if (onListening.isPresent()) {
                     startRestEarly();
@@ -218,6 +216,7 @@ public final class Node implements NodeLifecycle {
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
                 PgClients clients = injector.getInstance(PgClients.class)) {
             LOG.debug("Created the service registration {} and the pooler client {}", services, clients);
+            created.statusBoard().onCycle(cycle -> credentials.orElseThrow().onCycle(cycle, services::registerAgain));
             requireValidCredentials(postgres);
             RestServer early = rest.get();
             if (early == null) {
@@ -278,7 +277,7 @@ public final class Node implements NodeLifecycle {
     private synchronized void reconfigure(LauncherConfig next) {
         changed = Optional.of(next);
         reloadListener.accept(next);
-        dcs.ifPresent(connected -> reloadCredentials(connected, next.dcs().settings()));
+        credentials.ifPresent(used -> used.reload(next.dcs().settings()));
         injector.getInstance(GuardProcess.class).use(next.watchdog());
         boolean restReconfigured = Optional.ofNullable(rest.get())
                 .map(server -> server.reconfigure(next.rest()))
@@ -299,44 +298,6 @@ public final class Node implements NodeLifecycle {
                 running.reconfigure(next.tags(), next.postgresql());
             }
         });
-    }
-
-    /**
-     * Credentials are the only DCS settings that a reload changes. Working ones are not given up for new ones that fail,
-     * which may be mistyped or belong to a DCS address that takes effect only after a restart.
-     */
-    private void reloadCredentials(Dcs connected, Map<String, Object> settings) {
-        if (settings.equals(dcsSettings)) {
-            return;
-        }
-        try {
-            connected.useCredentials(settings);
-            Optional<String> problem = checkAccess(connected);
-            if (problem.isPresent()) {
-                connected.useCredentials(dcsSettings);
-                if (checkAccess(connected).isEmpty()) {
-                    throw new DcsRefusedException(problem.get());
-                }
-                connected.useCredentials(settings);
-            }
-            dcsSettings = settings;
-            if (agent.get() != null) {
-                injector.getInstance(ServiceRegistration.class).registerAgain();
-            }
-        } catch (DcsException e) {
-            LOG.error("The previous DCS credentials stay in use until the next reload, because the new ones do not work: {}", e.getMessage());
-        }
-    }
-
-    private Optional<String> checkAccess(Dcs connected) {
-        try {
-            // Consul omits the keys that a token may not read, instead of reporting an error.
-            return connected.readAll(config.basePath(), ACCESS_CHECK_TIMEOUT).entries().isEmpty()
-                    ? Optional.of("no key is visible below " + config.basePath())
-                    : Optional.empty();
-        } catch (DcsException e) {
-            return Optional.of(String.valueOf(e.getMessage()));
-        }
     }
 
     /** Only requests the shutdown; the HA loop performs it and then exits. */

@@ -44,7 +44,9 @@ final class ReinitCommand extends CtlCommand {
     @Option(names = "--force", description = "Do not ask for confirmation, and cancel the member's running task.")
     private boolean force;
 
-    @Option(names = "--from-leader", description = "Clone the leader with pg_basebackup, even if another source or method is configured.")
+    @Option(
+            names = "--from-leader",
+            description = "Clone the leader with pg_basebackup, even if another source or method is configured.")
     private boolean fromLeader;
 
     @Option(names = "--wait", description = "Wait until PostgreSQL starts, and fail if it stays stopped.")
