@@ -70,7 +70,10 @@ final class Attempt {
         this.deadline = deadline;
     }
 
-    /** Whether most of the call's time was used up before the request was sent, so that a timeout says little about the server. */
+    /**
+     * Whether most of the call's time was used up before the request was sent, so that a timeout says little about the
+     * server.
+     */
     boolean wasSentLate() {
         return sentLate;
     }

@@ -33,7 +33,10 @@ final class Calls {
 
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
 
-    /** An attempt to connect gets at least a third of the time that is left. A server may be listed by name and by address. */
+    /**
+     * An attempt to connect gets at least a third of the time that is left. A server may be listed by name and by
+     * address.
+     */
     private static final int MAX_SHARES = 3;
 
     private final EtcdSettings settings;

@@ -12,7 +12,10 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 
-/** The TLS files of the etcd client. Replaced files are used for new connections. An established connection is kept, because etcd may not trust them yet. */
+/**
+ * The TLS files of the etcd client. Replaced files are used for new connections. An established connection is kept,
+ * because etcd may not trust them yet.
+ */
 final class Tls {
 
     private final String section;

@@ -105,8 +105,8 @@ public interface Dcs extends AutoCloseable {
     Watch watch(Set<String> keys, Runnable hint);
 
     /**
-     * Switches to the credentials in a reloaded configuration, without affecting leases and watches. It does not contact
-     * the DCS. The default ignores the credentials, so they take effect when the agent restarts.
+     * Switches to the credentials in a reloaded configuration, without affecting leases and watches. It does not
+     * contact the DCS. The default ignores the credentials, so they take effect when the agent restarts.
      *
      * @param settings the whole configuration section, as in {@link DcsConfig#settings}
      * @throws DcsRefusedException if the settings are invalid; the previous credentials stay in use

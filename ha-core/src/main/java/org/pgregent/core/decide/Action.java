@@ -33,7 +33,10 @@ public sealed interface Action {
     /** Writes the system identifier to the /initialize key, replacing this node's own empty value or an invalid one. */
     record RecordInitialize(SystemId systemId, Optional<String> seenVersion) implements Action {}
 
-    /** Deletes the /history, /status, /sync and /failsafe keys left by a cluster with another system identifier, and registers the new one. */
+    /**
+     * Deletes the /history, /status, /sync and /failsafe keys left by a cluster with another system identifier, and
+     * registers the new one.
+     */
     record ForgetFormerCluster(SystemId systemId) implements Action {}
 
     /** Deletes an empty /initialize key left by a dead node or by this node's own failed bootstrap. */

@@ -32,8 +32,8 @@ public final class FormerPrimary {
 
     /**
      * Returns the last leader if it may still accept writes although its member key is gone too. A DCS can end a lease
-     * early, as Consul does when the Consul agent on that machine leaves. A standby whose replication connection to that
-     * node has ended does not query it, because a lost machine would delay every election by a timeout.
+     * early, as Consul does when the Consul agent on that machine leaves. A standby whose replication connection to
+     * that node has ended does not query it, because a lost machine would delay every election by a timeout.
      */
     static Optional<NodeName> withoutMemberKey(Situation s) {
         Optional<NodeName> disconnectedFrom = s.postgres()
@@ -128,8 +128,9 @@ public final class FormerPrimary {
 
     /**
      * Delays the election while a member is starting, if the DCS has lost its data. The /sync key and the last leader's
-     * position are then gone, so only a comparison can bar a standby that is far behind, and such a standby is often the
-     * first to accept connections. The wait lasts for primary_start_timeout after that of {@link #checkDcsDataLoss}.
+     * position are then gone, so only a comparison can bar a standby that is far behind, and such a standby is often
+     * the first to accept connections. The wait lasts for primary_start_timeout after that of {@link
+     * #checkDcsDataLoss}.
      */
     static Optional<String> checkStartingMembers(Situation s) {
         Duration limit = s.settings().ttl().plus(s.settings().startTimeout());

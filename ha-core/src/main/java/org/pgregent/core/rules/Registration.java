@@ -108,9 +108,9 @@ final class Registration {
     }
 
     /**
-     * Detects pg_upgrade, after which an operator deletes only the initialize key. If the DCS is empty, a changed system
-     * ID means that the data directory was replaced. A new data_dir has a new state directory, which lacks the former
-     * ID. The sign is then that pg_upgrade continues the WAL positions of the former cluster on timeline 1.
+     * Detects pg_upgrade, after which an operator deletes only the initialize key. If the DCS is empty, a changed
+     * system ID means that the data directory was replaced. A new data_dir has a new state directory, which lacks the
+     * former ID. The sign is then that pg_upgrade continues the WAL positions of the former cluster on timeline 1.
      */
     private static boolean wasUpgraded(Situation s, SystemId id) {
         Optional<Lsn> end = s.postgres().isPrimary()

@@ -179,8 +179,8 @@ final class Liveness {
     }
 
     /**
-     * Returns whether the election may still wait for a member that is starting, because the DCS has lost its data. Each
-     * agent waits for up to ttl plus {@code primary_start_timeout} after it has found that there is no leader.
+     * Returns whether the election may still wait for a member that is starting, because the DCS has lost its data.
+     * Each agent waits for up to ttl plus {@code primary_start_timeout} after it has found that there is no leader.
      */
     private boolean awaitsStartingMember() {
         long limit = cluster.operator().longestTtl().toNanos() + Setup.PRIMARY_START_TIMEOUT * SECOND;

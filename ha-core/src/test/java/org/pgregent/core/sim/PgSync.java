@@ -152,7 +152,9 @@ final class PgSync {
         return highest;
     }
 
-    /** Returns whether a commit waits. One that has been acknowledged does not wait again if its standby disconnects. */
+    /**
+     * Returns whether a commit waits. One that has been acknowledged does not wait again if its standby disconnects.
+     */
     boolean hasWaitingCommit() {
         PgServer pg = node.postgres();
         return pg.acceptsWrites() && acknowledged() < pg.wal.lsn() && !pg.wal.equals(lastFullyAcknowledged);

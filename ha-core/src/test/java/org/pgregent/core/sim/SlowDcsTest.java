@@ -101,8 +101,8 @@ class SlowDcsTest {
     }
 
     /**
-     * The primary takes its deleted key again and replies to an operator's request, and then the DCS stops answering. The
-     * agent goes by its lease, so the guard must have that deadline too. Regression test for seed 1257007005.
+     * The primary takes its deleted key again and replies to an operator's request, and then the DCS stops answering.
+     * The agent goes by its lease, so the guard must have that deadline too. Regression test for seed 1257007005.
      */
     @Test
     void aPrimaryThatHasRetakenItsDeletedKeyIsStoppedBeforeTheGuardActs() {
