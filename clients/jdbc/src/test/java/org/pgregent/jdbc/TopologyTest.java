@@ -37,6 +37,16 @@ class TopologyTest {
     }
 
     @Test
+    void aChangeOfTheMembersIsAnnouncedOnce() {
+        report(A, leader("a"));
+        report(A, leader("b"));
+        report(B, leader("b"));
+        assertThat(events)
+                .filteredOn(ClusterEvent.MembersChanged.class::isInstance)
+                .containsExactly(new ClusterEvent.MembersChanged(leader("b").members()));
+    }
+
+    @Test
     void anAgentThatHangsNeitherKeepsTheOldLeaderNorProlongsTheDrain() {
         report(A, draining("a"));
         report(B, draining("a"));

@@ -135,9 +135,22 @@ final class Sessions {
                         .getValue()
                 != null;
         if (!found) {
+            requireVisible(lease, deadline);
             heldSessions.remove(lease.id());
         }
         return found;
+    }
+
+    /** Consul hides a session from a token that may not read it. Only a renewal reports the missing permission. */
+    private void requireVisible(Lease lease, DcsDeadline deadline) throws DcsRefusedException {
+        try {
+            http.call(client -> client.renewSession(lease.id(), inDatacenter()), deadline);
+        } catch (DcsRefusedException denied) {
+            throw denied;
+        } catch (DcsException e) {
+            // The caller must learn of a lost lease without delay.
+            LOG.debug("Could not check whether Consul session {} is only hidden from this token", lease.id(), e);
+        }
     }
 
     void revoke(Lease lease, DcsDeadline deadline) throws DcsException {

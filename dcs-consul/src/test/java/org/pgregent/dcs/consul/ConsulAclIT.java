@@ -33,6 +33,8 @@ class ConsulAclIT {
     private static final Duration CALL = Duration.ofSeconds(30);
     private static final String MANAGEMENT = "b8a5a1a0-6c11-4c6c-9f60-6f2f8cbe4c10";
     private static final String WRONG = "b8a5a1a0-6c11-4c6c-9f60-000000000000";
+    private static final String KEY_RULES =
+            "service_prefix \"main\" {policy=\"write\"} key_prefix \"service/main\" {policy=\"write\"}";
 
     @TempDir
     static Path directory;
@@ -81,7 +83,7 @@ class ConsulAclIT {
      */
     @Test
     void thePermissionsThatPatroniNeedsAreSufficient() throws Exception {
-        try (Dcs dcs = connectWithToken(createLimitedToken())) {
+        try (Dcs dcs = connectWithToken(createToken("main", KEY_RULES + " session_prefix \"\" {policy=\"write\"}"))) {
             Lease lease = dcs.grant(CALL, CALL);
             assertThat(dcs.renew(lease, CALL)).isTrue();
             assertThat(dcs.put("/service/main/leader", new byte[1], Expect.absent(), Optional.of(lease), CALL)
@@ -111,19 +113,31 @@ class ConsulAclIT {
         }
     }
 
-    private static String createLimitedToken() throws Exception {
+    /** Consul hides the session from such a token. If that counted as its end, the primary would be stopped at once. */
+    @Test
+    void aTokenWithoutPermissionForSessionsDoesNotLoseTheLease() throws Exception {
+        try (Dcs dcs = connectWithToken(MANAGEMENT)) {
+            Lease lease = dcs.grant(Duration.ofMinutes(10), CALL);
+
+            dcs.useCredentials(Map.of("token", createToken("keys-only", KEY_RULES)));
+            assertThatThrownBy(() -> dcs.renew(lease, CALL)).isInstanceOf(DcsRefusedException.class);
+
+            dcs.useCredentials(Map.of("token", MANAGEMENT));
+            assertThat(dcs.renew(lease, CALL)).isTrue();
+        }
+    }
+
+    private static String createToken(String name, String rules) throws Exception {
         Map<String, Object> section = new HashMap<>(consul.section(0));
         try (ConsulHttp http = new ConsulHttp(ConsulSettings.parse("consul", section))) {
             JsonObject policy = new JsonObject();
-            policy.addProperty("Name", "main");
-            policy.addProperty(
-                    "Rules",
-                    "service_prefix \"main\" {policy=\"write\"} key_prefix \"service/main\" {policy=\"write\"}"
-                            + " session_prefix \"\" {policy=\"write\"}");
+            policy.addProperty("Name", name);
+            policy.addProperty("Rules", rules);
             assertThat(http.put("/v1/acl/policy", policy.toString(), DcsDeadline.in(CALL))
                             .status())
                     .isEqualTo(200);
-            String token = http.put("/v1/acl/token", "{\"Policies\":[{\"Name\":\"main\"}]}", DcsDeadline.in(CALL))
+            String token = http.put(
+                            "/v1/acl/token", "{\"Policies\":[{\"Name\":\"" + name + "\"}]}", DcsDeadline.in(CALL))
                     .body();
             return JsonParser.parseString(token)
                     .getAsJsonObject()

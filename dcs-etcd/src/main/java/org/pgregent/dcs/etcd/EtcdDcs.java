@@ -19,6 +19,7 @@ import java.util.concurrent.TimeUnit;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsDeadline;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
@@ -154,7 +155,12 @@ final class EtcdDcs implements Dcs {
 
     @Override
     public void useCredentials(Map<String, Object> settings) throws DcsException {
-        connector.changeLogin(EtcdSettings.parse(section, settings).login());
+        EtcdSettings reloaded = EtcdSettings.parse(section, settings);
+        if (reloaded.login().equals(connector.configuredLogin())) {
+            throw new DcsRefusedException("the credentials in " + section + "." + reloaded.hostsKey()
+                    + " take precedence over username and password; remove them there, and restart the agent");
+        }
+        connector.changeLogin(reloaded.login());
     }
 
     @Override

@@ -69,6 +69,17 @@ class AuthenticationIT {
     }
 
     @Test
+    void reloadedCredentialsAreRefusedIfThoseInTheUrlTakePrecedence() throws Exception {
+        String url = "http://agent:right@" + server.hosts().get(0);
+        try (Dcs dcs = EtcdTestSupport.connect(Map.of("url", url))) {
+            assertThatThrownBy(() -> dcs.useCredentials(Map.of("url", url, "username", "new", "password", "other")))
+                    .isInstanceOf(DcsRefusedException.class)
+                    .hasMessageContainingAll("etcd3.url", "restart")
+                    .hasMessageNotContaining("right");
+        }
+    }
+
+    @Test
     void missingCredentialsAreRefused() throws Exception {
         try (Dcs dcs = EtcdTestSupport.connect(server.section())) {
             assertThatThrownBy(() -> dcs.readAll("/login", CALL))
