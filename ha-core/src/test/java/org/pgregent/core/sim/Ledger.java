@@ -471,6 +471,7 @@ final class Ledger {
         for (SimNode other : cluster.nodes()) {
             Point theirs = other.postgres().wal;
             if (recentStates.stream().allMatch(seen -> seen.get(other.index()).starting())
+                    && cluster.dcs().member(other.name()).isPresent()
                     && !other.isForbidden()
                     && theirs != null
                     && !theirs.isPrefixOf(node.postgres().wal)) {
