@@ -144,7 +144,10 @@ final class Sessions {
     /** Consul hides a session from a token that may not read it. Only a renewal reports the missing permission. */
     private void requireVisible(Lease lease, DcsDeadline deadline) throws DcsRefusedException {
         try {
-            http.call(client -> client.renewSession(lease.id(), inDatacenter()), deadline);
+            ConsulHttp.RawResponse answer = http.put("/v1/session/renew/" + lease.id(), "", deadline);
+            if (answer.status() != 200 && answer.status() != 404) {
+                throw http.errorClassifier().failure(answer.status(), answer.body(), false);
+            }
         } catch (DcsRefusedException denied) {
             throw denied;
         } catch (DcsException e) {

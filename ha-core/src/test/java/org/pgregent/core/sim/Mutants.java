@@ -272,6 +272,11 @@ final class Mutants {
                         "a DCS that has lost its data is treated as a cluster without a leader",
                         (node, p) -> Wrappers.showing(p, Mutants::neverWiped)),
                 Mutant.ports(
+                        "starting-members-ignored",
+                        Invariant.AWAITS_STARTING_MEMBERS,
+                        "after the DCS has lost its data, the election does not wait for members that are starting",
+                        (node, p) -> Wrappers.showing(p, Mutants::noMemberStarts)),
+                Mutant.ports(
                         "unreachable-primary-assumed-down",
                         Invariant.ONE_PRIMARY,
                         "when the leader key is missing, the member key of an unreachable primary is ignored",
@@ -415,6 +420,11 @@ final class Mutants {
         all.replaceAll((key, entry) -> key.startsWith(SimCluster.BASE + "/members/")
                 ? new Entry(entry.value(), entry.version(), Optional.empty())
                 : entry);
+    }
+
+    private static void noMemberStarts(Map<String, Entry> all) {
+        all.replaceAll((key, entry) ->
+                entry(entry.text().replace("\"starting\"", "\"unknown\""), entry.version(), entry.leaseId()));
     }
 
     /** Returns a function that replaces text in the /config key as the agent reads it. */
