@@ -112,9 +112,8 @@ final class LeaderKey {
                 .runningTask()
                 .filter(task -> s.lease().renewedNanos().orElseThrow() - task.startedNanos() >= 0)
                 .isPresent();
-        // Every HA cycle begins with the renewal, so only a failed one needs an action. With a slow DCS, the next one
-        // is
-        // always due by now. Only a renewal during a task is logged, as in Patroni.
+        // Every HA cycle begins with the renewal, so only a failed one needs an action. With a slow DCS, the next
+        // one is always due by now. Only a renewal during a task is logged, as in Patroni.
         boolean leaseIsCurrent = renewed || s.lease().error().isEmpty() && s.leaseHasTime();
         if (leaseIsCurrent && guardIsCurrent && status.isEmpty() && history.isEmpty() && !renewedDuringTask) {
             return Optional.empty();

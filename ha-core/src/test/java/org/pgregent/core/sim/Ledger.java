@@ -454,7 +454,7 @@ final class Ledger {
 
     /**
      * Checks that, soon after the DCS has lost its data, a standby does not acquire the leader key while a member with
-     * more WAL is visibly starting.
+     * WAL that it lacks is visibly starting.
      */
     private void checkStartingMembers(SimNode node, long sentAt) {
         long now = cluster.scheduler().now();
