@@ -167,6 +167,29 @@ class AfterCrashIT {
         crashAndPromoteTheOther(b, a, 3);
     }
 
+    @Test
+    void aStandbyIsRewoundFromATimelineOnWhichItHasNoCheckpoint() throws Exception {
+        startStandby();
+        // Create dirty buffers, so that the spread checkpoint after the promotion does not finish early.
+        a.sql("CREATE TABLE t AS SELECT generate_series(1, 100000)");
+        await(
+                "all WAL is replayed",
+                () -> b.view().wal().replayed().equals(a.view().wal().position()));
+        b.postgres.promote(new Timeline(2), LONG);
+        b.sql("DROP TABLE t");
+        b.postgres.stop(StopMode.IMMEDIATE, LONG);
+        b.postgres.startReplica(NONE, Optional.empty(), LONG);
+        b.postgres.stop(StopMode.FAST, LONG);
+        assertThat(control(b).timeline()).isEqualTo(new Timeline(1));
+        a.sql("CHECKPOINT");
+
+        b.postgres.rewindFrom(NONE, a.upstream(), LONG);
+
+        b.postgres.startReplica(NONE, Optional.of(a.upstream()), LONG);
+        await("streaming", () -> b.view().isStreaming());
+        b.sql("SELECT count(*) FROM t");
+    }
+
     private static void crashAndPromoteTheOther(PgFixture old, PgFixture next, int timeline) throws Exception {
         // Create dirty buffers, so that the spread checkpoint after the promotion does not finish early.
         old.sql("CREATE TABLE t" + timeline + " AS SELECT generate_series(1, 100000)");

@@ -6,11 +6,16 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 
-/** The state of the divergence check, which finds out whether this node has WAL that the leader lacks. */
-public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<DivergenceResult> verdict)
+/**
+ * The state of the divergence check, which finds out whether this node has WAL that the leader lacks.
+ *
+ * @param standbySignal whether standby.signal existed in the last cycle
+ */
+public record RecoveryMemory(
+        Optional<ComparedLeader> comparing, Optional<DivergenceResult> verdict, boolean standbySignal)
         implements Memory.Part {
 
-    static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty());
+    static final RecoveryMemory NONE = new RecoveryMemory(Optional.empty(), Optional.empty(), false);
 
     public record ComparedLeader(NodeName leader, Optional<Timeline> timeline) {}
 
@@ -24,8 +29,12 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
         boolean replayedMore = s.memory().race().hasNewPosition(s)
                 && s.postgres().isReplica()
                 && !s.postgres().isStreaming();
-        RecoveryMemory next = with(verdict.filter(v -> !replayedMore || v.divergence() != Divergence.NONE));
-        return s.justFinished().map(task -> after(task, next, s)).orElse(next);
+        // Discard it after a promotion too, which may be a manual one. Every promotion removes standby.signal.
+        boolean promoted = standbySignal && !s.postgres().standbySignal();
+        RecoveryMemory kept =
+                with(verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE));
+        RecoveryMemory next = s.justFinished().map(task -> after(task, kept, s)).orElse(kept);
+        return new RecoveryMemory(next.comparing, next.verdict, s.postgres().standbySignal());
     }
 
     private RecoveryMemory after(TaskView task, RecoveryMemory next, Situation s) {
@@ -49,11 +58,11 @@ public record RecoveryMemory(Optional<ComparedLeader> comparing, Optional<Diverg
     }
 
     private RecoveryMemory with(Optional<DivergenceResult> found) {
-        return new RecoveryMemory(comparing, found);
+        return new RecoveryMemory(comparing, found, standbySignal);
     }
 
     public RecoveryMemory comparing(Optional<ComparedLeader> leader) {
-        return new RecoveryMemory(leader, verdict);
+        return new RecoveryMemory(leader, verdict, standbySignal);
     }
 
     public RecoveryMemory restarted() {

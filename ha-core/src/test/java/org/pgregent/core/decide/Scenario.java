@@ -656,7 +656,7 @@ final class Scenario {
                         ago("draining"),
                         memory.has("cooperated"),
                         ago("drainSeen").map(at -> new DrainMemory.Seen("v-drain", at, memory.has("stopSeen"), true))),
-                new RecoveryMemory(Optional.empty(), verdict()),
+                new RecoveryMemory(Optional.empty(), verdict(), memory.has("hadSignal")),
                 restartMemory(),
                 SyncTokens.leader(memory, node),
                 SyncTokens.standby(memory),

@@ -56,7 +56,9 @@ public final class CrashRecovery {
     public void run(Deadline deadline) throws PostgresException, InterruptedException {
         ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
         Control control = listing.control();
-        if (control.cleanlyShutDown()) {
+        // A standby may have replayed WAL of a later timeline than that of its last checkpoint. It needs a checkpoint
+        // on that timeline, because pg_rewind before version 16 looks at the checkpoint only.
+        if (control.cleanlyShutDown() && control.timeline().equals(control.latestTimeline())) {
             return;
         }
         if (isBaseBackup()) {
