@@ -27,16 +27,17 @@ import xml.etree.ElementTree as xml
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-# The slowest classes start first, so that none of them runs alone at the end. The others follow by name. The first six
-# run a Kubernetes node or build the whole project. The kernel gives each agent as much CPU time as one of those, so they
-# must start before the cluster tests, which then get only the CPU time that is left.
-SLOWEST = ["KubernetesPageIT", "KubernetesFaultsIT", "BareMachineIT", "ReleaseInContainersIT", "ExamplesOutsideTheTreeIT",
-           "SpringBootExampleIT", "JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
+# The slowest classes start first, so that none of them runs alone at the end. The others follow by name.
+SLOWEST = ["JdbcIT", "LogicalSlotsIT", "TwoSitesIT",
            "EtcdClusterIT", "PatroniCompatibilityIT", "LifecycleIT", "GuardIT", "ZooKeeperContractIT", "PgPostgresIT", "ConsulContractIT",
            "KubernetesContractIT"]
 
 # These modules' tests start PostgreSQL, which refuses to run as root. Under root, their JVM runs as the user postgres.
 AS_POSTGRES = ("pg-adapter", "examples/custom-dcs", "examples/embedding")
+
+# These classes build the whole project from scratch. The kernel gives each agent as much CPU time as a whole build, so next to the
+# cluster tests they would exceed CLASS_MINUTES_MAX. They run after those, concurrently with each other.
+BUILDS = ("BareMachineIT", "ExamplesOutsideTheTreeIT", "ReleaseInContainersIT", "SpringBootExampleIT")
 
 WAITS = ("org.pgregent.dcs.testkit.WaitTimedOut", "java.util.concurrent.TimeoutException")
 STOOD_STILL_SECONDS = 2.0
@@ -108,10 +109,11 @@ class TestClass:
             source = text.read()
         self.is_abstract = re.search(r"^(public )?abstract class", source, re.M) is not None
         self.is_long = '@Tag("long")' in source or self.simple.endswith("BadDaysIT")
+        # With a Kubernetes node, a class would exceed CLASS_MINUTES_MAX if others ran concurrently.
         # A class that saturates the CPUs would make the others fail.
         # The kernel schedules all containers as one group, but each other agent as its own. Next to other classes,
         # SetupInContainersIT would get too little CPU time for the timers of regent init.
-        self.runs_alone = "UnderLoad" in self.simple or self.simple == "SetupInContainersIT"
+        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple == "SetupInContainersIT"
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -392,8 +394,11 @@ def main():
         run = functools.partial(run_patiently, place=place, ttl=ttl, stalls=stalls, repeated=repeated)
         try:
             place.install_program(wanted.release)
-            outcomes = [run(test) for test in tests if test.runs_alone]
-            outcomes += run_concurrently([test for test in tests if not test.runs_alone], least, most, run)
+            builds = [test for test in tests if test.simple in BUILDS]
+            alone = [test for test in tests if test.runs_alone]
+            outcomes = run_concurrently([test for test in tests if test not in builds + alone], least, most, run)
+            outcomes += run_concurrently(builds, least, most, run)
+            outcomes += map(run, alone)
         except KeyboardInterrupt:
             place.remove()
             os._exit(130)  # sys.exit would wait for the running test classes.
