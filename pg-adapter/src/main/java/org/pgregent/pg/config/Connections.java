@@ -284,7 +284,7 @@ public final class Connections {
                 properties.setProperty(KEYS.get(key), value);
             }
         });
-        PemKeySocketFactory.useIfPossible(properties);
+        PemKeySocketFactory.configure(properties, System.getenv());
         properties.setProperty("ApplicationName", applicationName);
         properties.setProperty("connectTimeout", Integer.toString(seconds));
         properties.setProperty("socketTimeout", Integer.toString(seconds));

@@ -4,11 +4,15 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.SQLException;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.postgresql.jdbc.SslMode;
+import org.postgresql.ssl.DefaultJavaSSLFactory;
 import org.postgresql.ssl.WrappedFactory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,15 +33,28 @@ public final class PemKeySocketFactory extends WrappedFactory {
 
     private static TlsFiles files(Properties connection, boolean verify) {
         return new TlsFiles(
-                Optional.of(file(connection, "sslrootcert", "root.crt")).filter(any -> verify),
+                Optional.of(file(connection, "sslrootcert", "root.crt"))
+                        .filter(any -> verify && !trustsSystem(connection)),
                 Optional.of(certificate(connection)),
                 Optional.of(file(connection, "sslkey", "postgresql.key")),
                 Optional.ofNullable(connection.getProperty("sslpassword")),
                 verify);
     }
 
-    /** Leaves other keys to pgjdbc, which knows binary formats, and reads no file unless the server asks for a certificate. */
-    static void useIfPossible(Properties connection) {
+    /**
+     * Makes pgjdbc use the files that libpq would use. Keys in other formats are left to pgjdbc, which knows binary
+     * formats, and reads no file unless the server asks for a certificate.
+     */
+    static void configure(Properties connection, Map<String, String> environment) {
+        for (String key : List.of("sslcert", "sslkey", "sslrootcert")) {
+            String file = environment.getOrDefault("PG" + key.toUpperCase(Locale.ROOT), "");
+            if (!file.isEmpty()) {
+                connection.putIfAbsent(key, file);
+            }
+        }
+        if (trustsSystem(connection) && connection.getProperty("sslmode", "").startsWith("verify-")) {
+            connection.setProperty("sslfactory", DefaultJavaSSLFactory.class.getName());
+        }
         try {
             if (Files.exists(certificate(connection))) {
                 ReloadingTls.readOnce(files(connection, false));
@@ -46,6 +63,11 @@ public final class PemKeySocketFactory extends WrappedFactory {
         } catch (IOException e) {
             LOG.debug("Leaving the client key to pgjdbc: {}", e.getMessage());
         }
+    }
+
+    /** Whether the system's CAs are trusted. The JDK's trust store stands in for OpenSSL's. */
+    private static boolean trustsSystem(Properties connection) {
+        return "system".equals(connection.getProperty("sslrootcert"));
     }
 
     private static Path certificate(Properties connection) {

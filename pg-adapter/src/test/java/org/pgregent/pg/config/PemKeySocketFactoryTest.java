@@ -9,6 +9,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.FutureTask;
@@ -22,6 +23,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.TestCertificates;
+import org.postgresql.core.SocketFactoryFactory;
+import org.postgresql.ssl.DefaultJavaSSLFactory;
 
 class PemKeySocketFactoryTest {
 
@@ -43,15 +46,39 @@ class PemKeySocketFactoryTest {
     @Test
     void aBinaryKeyIsLeftToPgjdbc() throws IOException {
         Files.write(client.key(), new byte[] {0x30, (byte) 0x82, 4});
-        PemKeySocketFactory.useIfPossible(connection);
+        PemKeySocketFactory.configure(connection, Map.of());
         assertThat(connection).doesNotContainKey("sslfactory");
     }
 
     @Test
     void aMissingCertificateIsLeftToPgjdbc() throws IOException {
         Files.delete(client.certificate());
-        PemKeySocketFactory.useIfPossible(connection);
+        PemKeySocketFactory.configure(connection, Map.of());
         assertThat(connection).doesNotContainKey("sslfactory");
+    }
+
+    @Test
+    void theEnvironmentNamesTheFilesThatTheConfigurationOmits() {
+        connection.remove("sslcert");
+        PemKeySocketFactory.configure(
+                connection, Map.of("PGSSLCERT", client.certificate().toString(), "PGSSLKEY", "/another.key"));
+        assertThat(connection)
+                .containsEntry("sslkey", client.key().toString())
+                .containsEntry("sslfactory", PemKeySocketFactory.class.getName());
+    }
+
+    @Test
+    void sslrootcertSystemIsNotAFileName() throws Exception {
+        connection.putAll(Map.of("sslmode", "verify-full", "sslrootcert", "system"));
+        Properties withoutCertificate = (Properties) connection.clone();
+        withoutCertificate.remove("sslcert");
+
+        PemKeySocketFactory.configure(connection, Map.of());
+        PemKeySocketFactory.configure(withoutCertificate, Map.of());
+
+        assertThat(SocketFactoryFactory.getSslSocketFactory(connection)).isInstanceOf(PemKeySocketFactory.class);
+        assertThat(SocketFactoryFactory.getSslSocketFactory(withoutCertificate))
+                .isInstanceOf(DefaultJavaSSLFactory.class);
     }
 
     @ParameterizedTest
