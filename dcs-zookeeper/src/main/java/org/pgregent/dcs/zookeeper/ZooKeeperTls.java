@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.net.Socket;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -13,10 +12,10 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.SecureRandom;
 import java.security.cert.Certificate;
-import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.X509ExtendedKeyManager;
@@ -48,6 +47,7 @@ public final class ZooKeeperTls {
     private final Path trustStore;
     private final String password;
     private List<Certificate> storedChain = List.of();
+    private Set<Certificate> storedTrust = Set.of();
 
     /** {@code name} prefixes the key store and trust store files, so that instances can share a directory. */
     public ZooKeeperTls(TlsSettings settings, Path directory, String name) {
@@ -59,7 +59,7 @@ public final class ZooKeeperTls {
             throw new UncheckedIOException(e);
         }
         this.keyStore = directory.resolve(name + ".jks");
-        this.trustStore = directory.resolve(name + "-trust.pem");
+        this.trustStore = directory.resolve(name + "-trust.jks");
         byte[] random = new byte[24];
         new SecureRandom().nextBytes(random);
         this.password = HexFormat.of().formatHex(random);
@@ -73,23 +73,27 @@ public final class ZooKeeperTls {
         return settings.files().certificates().map(cert -> keyStore);
     }
 
+    /** Returns empty if the JDK's trust store applies. */
     public Optional<Path> trustStore() {
-        return settings.files().verify() ? settings.files().trusted() : Optional.of(trustStore);
+        return settings.files().verify() ? settings.files().trusted().map(file -> trustStore) : Optional.of(trustStore);
     }
 
     public String password() {
         return password;
     }
 
-    /** Writes the key store on the first call and whenever the certificate has changed. */
+    /** Writes the stores on the first call and whenever the certificates have changed. */
     public synchronized void refresh() throws IOException {
+        if (settings.files().verify() && settings.files().trusted().isPresent()) {
+            trust(tls.trustManager().getAcceptedIssuers());
+        }
         if (settings.files().certificates().isEmpty()) {
             return;
         }
         X509ExtendedKeyManager keys = tls.keyManager();
         String alias = keys.chooseClientAlias(KEY_TYPES, null, null);
         Certificate[] chain = alias == null ? new Certificate[0] : keys.getCertificateChain(alias);
-        if (chain.length == 0 || List.of(chain).equals(storedChain)) {
+        if (chain.length == 0 || List.of(chain).equals(storedChain) && Files.exists(keyStore)) {
             return;
         }
         try {
@@ -129,29 +133,35 @@ public final class ZooKeeperTls {
         try {
             refresh();
             if (!settings.files().verify()) {
-                trustPresentedCertificates(server, timeoutMs);
+                try (SSLSocket socket = connect(server, timeoutMs)) {
+                    trust(socket.getSession().getPeerCertificates());
+                }
             }
-        } catch (IOException | GeneralSecurityException e) {
+        } catch (IOException e) {
             LOG.debug("Could not prepare the TLS files for ZooKeeper server {}; connecting anyway", server, e);
         }
     }
 
-    private void trustPresentedCertificates(HostPort server, int timeoutMs)
-            throws IOException, GeneralSecurityException {
-        StringBuilder pem = new StringBuilder();
-        try (SSLSocket socket = connect(server, timeoutMs)) {
-            for (Certificate presented : socket.getSession().getPeerCertificates()) {
-                pem.append("-----BEGIN CERTIFICATE-----\n")
-                        .append(Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(presented.getEncoded()))
-                        .append("\n-----END CERTIFICATE-----\n");
-            }
+    /**
+     * Writes the trust store. ZooKeeper could read a PEM file, but it would keep only one of several CAs with the same
+     * subject, as there are during a rotation.
+     */
+    private synchronized void trust(Certificate[] certificates) throws IOException {
+        Set<Certificate> wanted = Set.copyOf(List.of(certificates));
+        if (wanted.equals(storedTrust) && Files.exists(trustStore)) {
+            return;
         }
-        trust(pem.toString());
-    }
-
-    /** Writes the trust store. Synchronized because concurrent calls would use the same temporary file. */
-    private synchronized void trust(String pem) throws IOException, GeneralSecurityException {
-        replace(trustStore, out -> out.write(pem.getBytes(StandardCharsets.US_ASCII)));
+        try {
+            KeyStore store = KeyStore.getInstance(KEY_STORE_TYPE);
+            store.load(null, null);
+            for (Certificate certificate : wanted) {
+                store.setCertificateEntry(Integer.toString(store.size()), certificate);
+            }
+            replace(trustStore, out -> store.store(out, new char[0]));
+        } catch (GeneralSecurityException e) {
+            throw new IOException("could not create a trust store from " + settings.at() + ".cacert", e);
+        }
+        storedTrust = wanted;
     }
 
     /** Opens a JDK TLS socket with the same certificates and verification as ZooKeeper's client. */
@@ -191,7 +201,7 @@ public final class ZooKeeperTls {
         });
         trustStore().ifPresent(file -> {
             config.setProperty("zookeeper.ssl.trustStore.location", file.toString());
-            config.setProperty("zookeeper.ssl.trustStore.type", "PEM");
+            config.setProperty("zookeeper.ssl.trustStore.type", KEY_STORE_TYPE);
         });
     }
 }

@@ -60,7 +60,7 @@ final class PeerProperties {
             properties.setProperty(use + "clientAuth", "need");
             properties.setProperty(use + "keyStore.type", ZooKeeperTls.KEY_STORE_TYPE);
             tls.keyStore().ifPresent(file -> properties.setProperty(use + "keyStore.location", file.toString()));
-            properties.setProperty(use + "trustStore.type", "PEM");
+            properties.setProperty(use + "trustStore.type", ZooKeeperTls.KEY_STORE_TYPE);
             tls.trustStore().ifPresent(file -> properties.setProperty(use + "trustStore.location", file.toString()));
             // Pass the password as a system property to keep it out of the configuration file.
             System.setProperty("zookeeper." + use + "keyStore.password", tls.password());

@@ -82,6 +82,28 @@ class EmbeddedTlsIT {
         }
     }
 
+    /** A CA that is rotated usually keeps its subject. */
+    @Test
+    void trustsTwoCasWithTheSameSubject() throws Exception {
+        try (Ensemble ensemble = new Ensemble(1, Optional.of(Ensemble.SECRET)).withTls()) {
+            ensemble.startAll();
+            ensemble.awaitAllServing();
+            Path next = TestCertificates.in(directory.resolve("next")).ca();
+            Path both = Files.writeString(
+                    directory.resolve("both.crt"),
+                    Files.readString(ensemble.ca().ca()) + Files.readString(next));
+            TestCertificates.Issued agent = ensemble.ca().issue("agent");
+            Map<String, Object> settings = Map.of(
+                    "use_ssl", true,
+                    "cacert", both.toString(),
+                    "cert", agent.certificate().toString(),
+                    "key", agent.key().toString());
+            try (Dcs dcs = connect(ensemble, settings)) {
+                assertThat(dcs.readAll("/it", CALL).get("/it/a")).isEmpty();
+            }
+        }
+    }
+
     @Test
     void presentsARenewedCertificateWithoutARestart() throws Exception {
         try (Ensemble ensemble = new Ensemble(3, Optional.of(Ensemble.SECRET)).withTls()) {
