@@ -130,15 +130,15 @@ public final class ZooKeeperTls {
      * {@code verify: false}, so in that case the certificates that the server presents are written to it.
      */
     void beforeConnect(HostPort server, int timeoutMs) {
+        tryRefresh();
         try {
-            refresh();
             if (!settings.files().verify()) {
                 try (SSLSocket socket = connect(server, timeoutMs)) {
                     trust(socket.getSession().getPeerCertificates());
                 }
             }
         } catch (IOException e) {
-            LOG.debug("Could not prepare the TLS files for ZooKeeper server {}; connecting anyway", server, e);
+            LOG.debug("Could not get the certificate of ZooKeeper server {}; connecting anyway", server, e);
         }
     }
 
@@ -199,9 +199,21 @@ public final class ZooKeeperTls {
             config.setProperty("zookeeper.ssl.keyStore.password", password);
             config.setProperty("zookeeper.ssl.keyStore.type", KEY_STORE_TYPE);
         });
-        trustStore().ifPresent(file -> {
+        // regentctl may have no writable directory. Without a client certificate, it needs none.
+        boolean usePem = !tryRefresh() && settings.files().verify();
+        (usePem ? settings.files().trusted() : trustStore()).ifPresent(file -> {
             config.setProperty("zookeeper.ssl.trustStore.location", file.toString());
-            config.setProperty("zookeeper.ssl.trustStore.type", KEY_STORE_TYPE);
+            config.setProperty("zookeeper.ssl.trustStore.type", usePem ? "PEM" : KEY_STORE_TYPE);
         });
+    }
+
+    private boolean tryRefresh() {
+        try {
+            refresh();
+            return true;
+        } catch (IOException e) {
+            LOG.warn("Could not convert the TLS files for ZooKeeper: {}", e.toString());
+            return false;
+        }
     }
 }
