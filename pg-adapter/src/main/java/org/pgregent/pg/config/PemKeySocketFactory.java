@@ -46,9 +46,13 @@ public final class PemKeySocketFactory extends WrappedFactory {
      * formats, and reads no file unless the server asks for a certificate.
      */
     static void configure(Properties connection, Map<String, String> environment) {
+        // If the server rejects the certificate and TLS is optional, libpq retries without TLS, but pgjdbc does not.
+        boolean mayNeedNoCertificate = connection.containsKey("password")
+                && List.of("prefer", "allow").contains(connection.getProperty("sslmode", "prefer"));
         for (String key : List.of("sslcert", "sslkey", "sslrootcert")) {
             String file = environment.getOrDefault("PG" + key.toUpperCase(Locale.ROOT), "");
-            if (!file.isEmpty()) {
+            boolean usable = !file.isEmpty() && Files.isReadable(Path.of(file));
+            if (usable && !mayNeedNoCertificate) {
                 connection.putIfAbsent(key, file);
             }
         }

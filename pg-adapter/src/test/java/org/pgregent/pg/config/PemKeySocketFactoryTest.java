@@ -68,6 +68,19 @@ class PemKeySocketFactoryTest {
     }
 
     @Test
+    void theEnvironmentDoesNotBreakALoginByPassword() {
+        Properties optionalTls = new Properties();
+        optionalTls.setProperty("password", "secret");
+        PemKeySocketFactory.configure(
+                optionalTls, Map.of("PGSSLCERT", client.certificate().toString()));
+        assertThat(optionalTls).doesNotContainKey("sslcert");
+
+        connection.remove("sslcert");
+        PemKeySocketFactory.configure(connection, Map.of("PGSSLCERT", "/missing.crt"));
+        assertThat(connection).doesNotContainKey("sslcert");
+    }
+
+    @Test
     void sslrootcertSystemIsNotAFileName() throws Exception {
         connection.putAll(Map.of("sslmode", "verify-full", "sslrootcert", "system"));
         Properties withoutCertificate = (Properties) connection.clone();
