@@ -190,6 +190,36 @@ class AfterCrashIT {
         b.sql("SELECT count(*) FROM t");
     }
 
+    @Test
+    void aRewoundStandbyThatLacksWalIsNotRecoveredInSingleUserMode() throws Exception {
+        startStandby();
+        b.postgres.promote(new Timeline(2), LONG);
+        a.sql("CREATE TABLE lost ()");
+        a.postgres.stop(StopMode.FAST, LONG);
+        b.sql("CHECKPOINT; SELECT pg_switch_wal()");
+        b.sql("CREATE TABLE t ()");
+        a.postgres.rewindFrom(NONE, b.upstream(), LONG);
+        b.postgres.stop(StopMode.IMMEDIATE, LONG);
+        // On a busy source, the pages that pg_rewind copies are newer than the WAL that it copies.
+        long lastSegment = control(a).minRecoveryEnd().orElseThrow().bytes() >> 24;
+        Files.delete(a.dataDir().resolve("pg_wal/%08X%016X".formatted(2, lastSegment)));
+        pgCtl("start", "--no-wait");
+        await("the start of recovery", () -> !Files.exists(a.dataDir().resolve("backup_label")));
+        pgCtl("stop", "--mode=immediate");
+
+        a.postgres.recoverCrash(LONG);
+
+        assertThat(control(a).minRecoveryEnd()).isPresent();
+    }
+
+    private void pgCtl(String command, String option) throws Exception {
+        String program = TestedPostgres.binDir().resolve("pg_ctl").toString();
+        Process process = new ProcessBuilder(program, command, option, "--pgdata=" + a.dataDir())
+                .inheritIO()
+                .start();
+        assertThat(process.waitFor()).isZero();
+    }
+
     private static void crashAndPromoteTheOther(PgFixture old, PgFixture next, int timeline) throws Exception {
         // Create dirty buffers, so that the spread checkpoint after the promotion does not finish early.
         old.sql("CREATE TABLE t" + timeline + " AS SELECT generate_series(1, 100000)");

@@ -31,13 +31,14 @@ public record RecoveryMemory(
                 && !s.postgres().isStreaming();
         // Discard it after a promotion too, which may be a manual one. Every promotion removes standby.signal.
         boolean promoted = standbySignal && !s.postgres().standbySignal();
-        RecoveryMemory kept =
-                with(verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE));
-        RecoveryMemory next = s.justFinished().map(task -> after(task, kept, s)).orElse(kept);
-        return new RecoveryMemory(next.comparing, next.verdict, s.postgres().standbySignal());
+        RecoveryMemory next = new RecoveryMemory(
+                comparing.filter(leader -> !promoted),
+                verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE),
+                s.postgres().standbySignal());
+        return s.justFinished().map(task -> next.after(task, s)).orElse(next);
     }
 
-    private RecoveryMemory after(TaskView task, RecoveryMemory next, Situation s) {
+    private RecoveryMemory after(TaskView task, Situation s) {
         boolean done = task.phase() == TaskView.Phase.DONE;
         long now = s.now().monotonicNanos();
         return switch (task.kind()) {
@@ -48,12 +49,12 @@ public record RecoveryMemory(
             case REWIND ->
                 done
                         ? with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), Divergence.NONE, now, false)))
-                        : next;
+                        : this;
             // The source of a standby cluster may change its timeline unnoticed, so compare again after a failed start.
-            case START_REPLICA -> !done && s.inStandbyCluster() ? with(Optional.empty()) : next;
-            case REMOVE_DATA -> done ? with(Optional.empty()) : next;
+            case START_REPLICA -> !done && s.inStandbyCluster() ? with(Optional.empty()) : this;
+            case REMOVE_DATA -> done ? with(Optional.empty()) : this;
             case CLONE, REINITIALIZE, CRASH_RECOVERY -> with(Optional.empty());
-            default -> task.kind().makesWritable() ? with(Optional.empty()) : next;
+            default -> task.kind().makesWritable() ? with(Optional.empty()) : this;
         };
     }
 

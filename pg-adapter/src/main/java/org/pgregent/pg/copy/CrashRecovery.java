@@ -12,6 +12,7 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
@@ -56,17 +57,18 @@ public final class CrashRecovery {
     public void run(Deadline deadline) throws PostgresException, InterruptedException {
         ControlData.Listing listing = controlData.listing(deadline, Duration.ZERO);
         Control control = listing.control();
-        // A standby may have replayed WAL of a later timeline than that of its last checkpoint. It needs a checkpoint
-        // on that timeline, because pg_rewind before version 16 looks at the checkpoint only.
-        if (control.cleanlyShutDown() && control.timeline().equals(control.latestTimeline())) {
+        // A standby may have replayed WAL of a later timeline than that of its last checkpoint. An older pg_rewind
+        // would miss that WAL, unless recovery writes a checkpoint on that timeline.
+        boolean rewindSeesAllWal = control.timeline().equals(control.latestTimeline())
+                || PgVersions.REWIND_SEES_REPLAYED_TIMELINE.isIn(PgVersions.ofDataDirectory(dataDir));
+        if (control.cleanlyShutDown() && rewindSeesAllWal) {
             return;
         }
-        if (isBaseBackup()) {
+        if (isBaseBackup() || !Lsn.parse(listing.get("Backup start location")).isZero()) {
             // After a base backup or pg_rewind, the WAL needed for consistency is on the source, so only a standby can
-            // start. (Before PostgreSQL 15 this may also be a primary that crashed in an exclusive backup.)
-            LOG.info(
-                    "Skipping single-user recovery of {}: it has a backup_label, so it will start as a standby",
-                    dataDir);
+            // start. (Before PostgreSQL 15 this may also be a primary that crashed in an exclusive backup.) The first
+            // start removes backup_label, and single-user mode would then take the inconsistent data for complete.
+            LOG.info("Skipping single-user recovery of {}: only a standby can make it consistent", dataDir);
             signal(true);
             return;
         }

@@ -26,6 +26,8 @@ public enum PgVersions {
     SCRAM_BY_DEFAULT(14),
     REWIND_CONFIG_FILE(15),
     ARCHIVE_LIBRARY(15),
+    /** pg_rewind takes the timeline from the minimum recovery point too, not only from the last checkpoint. */
+    REWIND_SEES_REPLAYED_TIMELINE(16),
     REQUIRE_AUTH(16),
     SSLNEGOTIATION(17),
     TRANSACTION_TIMEOUT(17),
