@@ -9,6 +9,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.LogConfig;
@@ -120,6 +122,8 @@ public final class Main implements Callable<Integer> {
 
     /** The exit code if some log lines could not be written before the process exited. */
     private static final int LOG_LOST = 5;
+
+    private static final int CLEANUP_SECONDS = 3;
 
     @Spec
     private CommandSpec spec;
@@ -276,8 +280,18 @@ public final class Main implements Callable<Integer> {
                         files,
                         System.getenv()),
                 () -> run(
-                        new Node(config, catalog, this::rereadConfig, next -> AgentProcess.reconfigureLog(next.log())),
+                        new Node(config, catalog, this::rereadConfig, next -> AgentProcess.reconfigureLog(next.log()))
+                                .afterFault(Main::haltSoon),
                         config.log()));
+    }
+
+    /**
+     * Limits the cleanup after an internal error, so that the agent is restarted before the lease expires. The same
+     * error may have killed a library's thread, and closing that library would then wait forever.
+     */
+    private static void haltSoon() {
+        CompletableFuture.delayedExecutor(CLEANUP_SECONDS, TimeUnit.SECONDS, Runnable::run)
+                .execute(() -> Runtime.getRuntime().halt(1));
     }
 
     private static int run(NodeLifecycle work, LogConfig log) throws ConfigException, InterruptedException {

@@ -54,6 +54,7 @@ public final class Node implements NodeLifecycle {
     private volatile Optional<DcsCredentials> credentials = Optional.empty();
     private Optional<LauncherConfig> changed = Optional.empty();
     private Optional<Runnable> onListening = Optional.empty();
+    private Runnable afterFault = () -> {};
 
     /** {@code reloadListener} passes each reloaded configuration to components outside the agent, such as logging. */
     public Node(
@@ -80,6 +81,15 @@ public final class Node implements NodeLifecycle {
      */
     void listenEarly(Runnable callback) {
         onListening = Optional.of(callback);
+    }
+
+    /**
+     * Registers a callback that runs when an internal error has ended the HA loop, before the components are closed.
+     * Must be called before {@link #run}.
+     */
+    public Node afterFault(Runnable callback) {
+        afterFault = callback;
+        return this;
     }
 
     /** Returns the reason that the HA loop gave for its exit, or empty if it has not decided to exit. */
@@ -229,11 +239,14 @@ public final class Node implements NodeLifecycle {
                 created.requestShutdown();
             }
             Meters.Meter cycleMeter = injector.getInstance(Meters.class).cycles();
-            int code = new AgentThread(
-                            () -> runCycle(created, cycleMeter),
-                            created::exitCode,
-                            waker,
-                            injector.getInstance(FaultHandler.class))
+            FaultHandler faults = injector.getInstance(FaultHandler.class);
+            int code = new AgentThread(() -> runCycle(created, cycleMeter), created::exitCode, waker, failure -> {
+                        try {
+                            faults.accept(failure);
+                        } finally {
+                            afterFault.run();
+                        }
+                    })
                     .run();
 
             if (code == 0) {
