@@ -3,6 +3,7 @@ package org.pgregent.core.agent;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.SafeTimes;
@@ -26,6 +27,7 @@ final class ConfigWarnings {
     void logChanges(Settings settings, LeaseView lease) {
         List<String> warnings = new ArrayList<>(settings.warnings());
         lease.times().flatMap(times -> timingWarning(settings, times)).ifPresent(warnings::add);
+        lease.times().flatMap(times -> connectionsWarning(settings, times)).ifPresent(warnings::add);
         if (!warnings.equals(warned)) {
             warnings.forEach(warning -> LOG.warn(CONFIGURATION, warning));
             warned = List.copyOf(warnings);
@@ -44,6 +46,19 @@ final class ConfigWarnings {
         }
         refused = reason.map(why -> offered);
         return reason.isEmpty();
+    }
+
+    /** The guard allows itself a millisecond per backend, but it does not act before the stop margin begins. */
+    private static Optional<String> connectionsWarning(Settings settings, SafeTimes times) {
+        long limit = times.stopMargin().toMillis();
+        return Optional.ofNullable(settings.postgres().parameters().get("max_connections"))
+                .flatMap(value -> Conversions.integer(value, ""))
+                .filter(connections -> connections > limit)
+                .map(connections ->
+                        ("max_connections is %d, but with ttl %d s a busy primary with more than %d connections"
+                                        + " may still commit after its lease has expired. Lower max_connections, or raise ttl;"
+                                        + " see docs/safety.md.")
+                                .formatted(connections, settings.ttl().toSeconds(), limit));
     }
 
     private static Optional<String> timingWarning(Settings settings, SafeTimes times) {

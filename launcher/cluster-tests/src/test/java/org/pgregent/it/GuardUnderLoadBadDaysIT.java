@@ -1,12 +1,14 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.SQLWarning;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -33,7 +35,6 @@ import org.pgregent.pg.process.BootClock;
 @Timeout(600)
 class GuardUnderLoadBadDaysIT {
 
-    private static final int TTL = Integer.getInteger("pgregent.guard.ttl", 5);
     private static final int BUSY_BACKENDS = 20 * Runtime.getRuntime().availableProcessors();
     private static final BootClock CLOCK = new BootClock();
 
@@ -65,7 +66,9 @@ class GuardUnderLoadBadDaysIT {
     }
 
     private void measure(int backends, boolean fastShutdown) throws Exception {
-        try (ClusterHarness harness = start(backends)) {
+        // With 3,000 backends, ttl 5 is too short, and docs/safety.md requires at least 14.
+        int ttl = Integer.getInteger("pgregent.guard.ttl", backends > 1000 ? 14 : 5);
+        try (ClusterHarness harness = start(ttl, backends, fastShutdown)) {
             DemoNode node = harness.leader();
             // Commit on both the oldest and the newest connection, because one of them is terminated last: the
             // postmaster signals backends from newest to oldest, and the guard process kills them from oldest to
@@ -85,7 +88,7 @@ class GuardUnderLoadBadDaysIT {
                 // Start a shell that sends SIGINT (fast shutdown) to the postmaster as soon as its input is closed. It
                 // is started in advance, because starting a process is slow while the CPUs are saturated.
                 Process kill = new ProcessBuilder("sh", "-c", "read go; kill -INT " + postmaster).start();
-                TimeUnit.MILLISECONDS.sleep(deadline - stopMarginMillis() - uptimeMillis());
+                TimeUnit.MILLISECONDS.sleep(deadline - stopMarginMillis(ttl) - uptimeMillis());
                 kill.getOutputStream().close();
             }
 
@@ -93,7 +96,7 @@ class GuardUnderLoadBadDaysIT {
             harness.await("the postmaster to exit", () -> ClusterHarness.isDead(postmaster));
             System.out.printf(
                     "MEASURED ttl %d, %d backends, %d busy%s: last commit acknowledged at D%+d ms, postmaster gone at D%+d ms%n",
-                    TTL,
+                    ttl,
                     backends,
                     BUSY_BACKENDS,
                     fastShutdown ? ", fast shutdown" : "",
@@ -101,13 +104,19 @@ class GuardUnderLoadBadDaysIT {
                     uptimeMillis() - deadline);
             assertThat(lastCommit)
                     .as("the last commit, in milliseconds of uptime")
-                    .isBetween(deadline - TimeUnit.SECONDS.toMillis(TTL), deadline);
+                    .isBetween(deadline - TimeUnit.SECONDS.toMillis(ttl), deadline);
+            if (ttl == 5) {
+                assertThat(harness.logOf(node).contains("may still commit after its lease has expired"))
+                        .as("the warning about max_connections")
+                        .isEqualTo(backends >= 1000);
+            }
             harness.killAgent(node);
         }
     }
 
-    private static ClusterHarness start(int backends) throws Exception {
-        ClusterHarness harness = ClusterHarness.create("guard-load-" + backends, 1, new LocalCluster.Timers(TTL, 1, 1))
+    private static ClusterHarness start(int ttl, int backends, boolean fastShutdown) throws Exception {
+        String name = "guard-load-" + backends + (fastShutdown ? "-fast" : "");
+        ClusterHarness harness = ClusterHarness.create(name, 1, new LocalCluster.Timers(ttl, 1, 1))
                 .withDynamic("postgresql", Map.of("parameters", Map.of("max_connections", backends + 20)));
         harness.edit(harness.nodes().get(0), config -> {
             // Use md5 authentication, because opening thousands of connections with SCRAM would take minutes.
@@ -128,18 +137,24 @@ class GuardUnderLoadBadDaysIT {
     }
 
     /**
-     * Commits until the connection fails, and returns the uptime in ms at which the last acknowledgement was received.
-     * This JVM also competes for CPU, so the actual commit happened earlier.
+     * Commits until the connection fails, and returns the uptime in ms at which the server acknowledged the last
+     * commit. The loop runs in the server, because this JVM competes for the CPUs too and can lag by seconds.
      */
-    private static long commitUntilRefused(Connection session) throws InterruptedException {
-        long acknowledged = 0;
+    private static long commitUntilRefused(Connection session) throws SQLException {
         try (Statement statement = session.createStatement()) {
-            while (true) {
-                statement.execute("SELECT pg_logical_emit_message(true, 'test', 'row')");
-                acknowledged = uptimeMillis();
-                TimeUnit.MILLISECONDS.sleep(5);
+            assertThatThrownBy(() -> statement.execute("""
+                            DO $$ BEGIN LOOP
+                                PERFORM pg_logical_emit_message(true, 'test', 'row');
+                                COMMIT;
+                                RAISE NOTICE '%', (split_part(pg_read_file('/proc/uptime'), ' ', 1)::numeric * 1000)::bigint;
+                                PERFORM pg_sleep(0.005);
+                            END LOOP; END $$""")).isInstanceOf(SQLException.class);
+            long acknowledged = 0;
+            for (SQLWarning notice = statement.getWarnings(); notice != null; notice = notice.getNextWarning()) {
+                if (notice.getMessage().matches("\\d+")) {
+                    acknowledged = Long.parseLong(notice.getMessage());
+                }
             }
-        } catch (SQLException terminated) {
             return acknowledged;
         }
     }
@@ -168,8 +183,8 @@ class GuardUnderLoadBadDaysIT {
         }
     }
 
-    private static long stopMarginMillis() {
-        return SafeTimes.of(Duration.ofSeconds(TTL)).stopMargin().toMillis();
+    private static long stopMarginMillis(int ttl) {
+        return SafeTimes.of(Duration.ofSeconds(ttl)).stopMargin().toMillis();
     }
 
     private static long uptimeMillis() {
