@@ -202,7 +202,14 @@ class AfterCrashIT {
         b.postgres.stop(StopMode.IMMEDIATE, LONG);
         // On a busy source, the pages that pg_rewind copies are newer than the WAL that it copies.
         long lastSegment = control(a).minRecoveryEnd().orElseThrow().bytes() >> 24;
-        Files.delete(a.dataDir().resolve("pg_wal/%08X%016X".formatted(2, lastSegment)));
+        try (RandomAccessFile segment = new RandomAccessFile(
+                a.dataDir()
+                        .resolve("pg_wal/%08X%016X".formatted(2, lastSegment))
+                        .toFile(),
+                "rw")) {
+            segment.setLength(1000);
+            segment.setLength(16 << 20);
+        }
         pgCtl("start", "--no-wait");
         await("the start of recovery", () -> !Files.exists(a.dataDir().resolve("backup_label")));
         pgCtl("stop", "--mode=immediate");

@@ -12,7 +12,6 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
@@ -21,6 +20,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.RecoveryFiles;
+import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
@@ -64,7 +64,7 @@ public final class CrashRecovery {
         if (control.cleanlyShutDown() && rewindSeesAllWal) {
             return;
         }
-        if (isBaseBackup() || !Lsn.parse(listing.get("Backup start location")).isZero()) {
+        if (isBaseBackup() || !new WalRecords(programs, dataDir).reachesConsistency(listing, deadline)) {
             // After a base backup or pg_rewind, the WAL needed for consistency is on the source, so only a standby can
             // start. (Before PostgreSQL 15 this may also be a primary that crashed in an exclusive backup.) The first
             // start removes backup_label, and single-user mode would then take the inconsistent data for complete.

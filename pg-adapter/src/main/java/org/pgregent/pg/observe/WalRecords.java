@@ -70,14 +70,37 @@ public final class WalRecords {
      */
     boolean continuesAfter(Timeline timeline, Lsn position, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
-        try {
-            programs.find("pg_waldump");
-        } catch (PostgresException e) {
-            LOG.warn("Assuming that this node has WAL after {}: {}", position, e.getMessage());
+        return cannotRead("after " + position)
+                || dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
+                        .isSuccess();
+    }
+
+    /** Whether a standby has the WAL up to its minimum recovery point. That is assumed without pg_waldump too. */
+    public boolean reachesConsistency(ControlData.Listing listing, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Control control = listing.control();
+        Optional<Lsn> end = control.minRecoveryEnd();
+        if (control.wasPrimary() || end.isEmpty() || cannotRead("up to " + end.get())) {
             return true;
         }
-        return dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
-                .isSuccess();
+        String segment = segmentName(
+                control.latestTimeline(), new Lsn(end.get().bytes() - 1), listing.number("Bytes per WAL segment"));
+        List<String> command = List.of(
+                programs.find("pg_waldump").toString(),
+                "--rmgr=XLOG",
+                "--end=" + end.get(),
+                dataDir.resolve("pg_wal").resolve(segment).toString());
+        return Commands.run(command, Commands.C_LOCALE, deadline).isSuccess();
+    }
+
+    private boolean cannotRead(String range) {
+        try {
+            programs.find("pg_waldump");
+            return false;
+        } catch (PostgresException e) {
+            LOG.warn("Assuming that this node has WAL {}: {}", range, e.getMessage());
+            return true;
+        }
     }
 
     boolean hasSegment(Timeline timeline, Lsn position, ControlData.Listing control) throws PostgresException {
