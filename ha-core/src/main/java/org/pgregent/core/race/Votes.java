@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.PromotionMemory.WalEnd;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.SyncView;
@@ -43,15 +44,20 @@ final class Votes {
     }
 
     static Optional<String> checkQuorum(Situation s) {
+        List<NodeName> ahead = s.node().peers().answers().stream()
+                .filter(answer -> s.syncAdmits(answer.name()) && hasWalBeyondMyPromotion(s, answer))
+                .map(PeerAnswer::name)
+                .toList();
         List<NodeName> votes = s.node().peers().answers().stream()
                 .filter(answer ->
                         Race.others(s).contains(answer.name()) && isComparable(s) && isVote(s, answer, s.walEnd()))
                 .map(PeerAnswer::name)
+                .filter(name -> !ahead.contains(name))
                 .toList();
         return s.sync()
                 .filter(sync -> votes.size() < needed(s))
                 .map(sync -> "Quorum requirement %d can not be reached, I have the votes of %s%s"
-                        .formatted(needed(s), votes, remedy(sync)));
+                        .formatted(needed(s), votes, ahead.isEmpty() ? remedy(sync) : remedyAfterPromotion(ahead)));
     }
 
     /**
@@ -64,6 +70,18 @@ final class Votes {
                 .flatMap(mine -> s.cluster().highestReservedTimeline().filter(last -> last.isBefore(mine.timeline())))
                 .isPresent();
         return s.syncAdmits(s.me()) || !unrecorded && s.conflictingSwitchPoint().isEmpty();
+    }
+
+    /**
+     * Returns whether this node left the cluster's timeline without a record in the DCS, and the voter has more of that
+     * timeline. A standby that was promoted with pg_ctl is still in the /sync key, but no election has checked its WAL.
+     */
+    private static boolean hasWalBeyondMyPromotion(Situation s, PeerAnswer voter) {
+        Timeline recorded = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
+        return s.postgres().history().stream()
+                .filter(line ->
+                        !line.timeline().isBefore(recorded) && voter.timeline().equals(Optional.of(line.timeline())))
+                .anyMatch(line -> voter.position().orElse(Lsn.ZERO).isAfter(line.switchPoint()));
     }
 
     /** Returns whether the candidate would get enough votes if this leader released the leader key. */
@@ -84,6 +102,11 @@ final class Votes {
                 && WalEnd.of(answer.timeline(), answer.position().filter(lsn -> !lsn.isZero()))
                         .flatMap(theirs -> candidate.filter(candidateEnd -> !theirs.isAheadOf(candidateEnd)))
                         .isPresent();
+    }
+
+    private static String remedyAfterPromotion(List<NodeName> ahead) {
+        return ", so I may lack acknowledged commits. I was promoted without an election; run 'regentctl failover' to the one of %s with the most WAL"
+                .formatted(ahead);
     }
 
     static String remedy(SyncView sync) {

@@ -108,6 +108,26 @@ class SyncScenariosTest {
         assertThat(run(crashAfterTheClaim, Mutant.NONE)).isEmpty();
     }
 
+    /** The standby is in the state in which its agent leaves it after a pg_ctl promote: stopped, on a new timeline. */
+    @Test
+    void aLaggingStandbyThatWasPromotedManuallyIsNotElected() {
+        Scenario manualPromotion = (cluster, primary, standbys) -> {
+            PgServer behind = standbys.get(0).postgres();
+            behind.sync.slowUntil = 70 * SECOND;
+            runFor(cluster, 5);
+            primary.crashMachine();
+            behind.kill("stopped after a manual promotion");
+            behind.wal = new Branch.Point(
+                    cluster.newBranch(2, behind.wal.branch(), behind.wal.lsn()),
+                    behind.wal.lsn() + PgServer.RECORD_BYTES);
+            cluster.liveness().suspendUntil(200 * SECOND);
+            runFor(cluster, 60);
+            cluster.failoverRequests().failOverTo(standbys.get(1));
+        };
+
+        assertThat(run(manualPromotion, Mutant.NONE)).isEmpty();
+    }
+
     /** The remaining standby would need the primary's vote. Regression test for seed 1245002613. */
     @Test
     void aPrimaryThatCouldNotStartAgainDoesNotCountItsOwnVote() {

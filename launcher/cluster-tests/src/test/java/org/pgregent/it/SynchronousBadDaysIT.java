@@ -151,6 +151,34 @@ class SynchronousBadDaysIT {
      * of it before its promotion. Otherwise commits would wait until its first checkpoint as the primary has ended.
      */
     @Test
+    void theLaggingStandbyIsPromotedManuallyAfterThePrimaryHasFailedInQuorumMode() throws Exception {
+        try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
+                ClusterHarness harness = inMode(
+                                ClusterHarness.create("quorum-promoted", 3, ClusterHarness.SHORT_TTL), "quorum")
+                        .withDcs(dcs.section(), dcs.settings())
+                        .started()) {
+            DemoNode primary = harness.leader();
+            List<DemoNode> voters = awaitVoters(harness, "/quorum", 2);
+            DemoNode behind = voters.get(0);
+            DemoNode ahead = voters.get(1);
+            SyncSteps.holdBackWal(harness, primary, behind);
+            harness.execute(primary, "CREATE TABLE acknowledged AS SELECT 42 AS x");
+            harness.killAgentAndPostgres(primary);
+
+            harness.awaitValue(behind, "SELECT pg_promote(false)");
+
+            harness.await(
+                    "the election",
+                    () -> harness.logOf(behind).contains("I may lack acknowledged commits")
+                            || harness.logOf(behind).contains("promoted self to leader"));
+            assertThat(harness.logOf(behind)).doesNotContain("promoted self to leader");
+            assertThat(SwitchoverIT.request(ahead, "POST", "/failover", "{\"candidate\": \"" + ahead.name() + "\"}"))
+                    .startsWith("200");
+            assertThat(harness.awaitValue(behind, "SELECT x FROM acknowledged")).isEqualTo("42");
+        }
+    }
+
+    @Test
     void strictModeIsSwitchedOffAfterThePrimaryAndItsSynchronousStandbyHaveFailed() throws Exception {
         try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness = inMode(ClusterHarness.create("strict-off", 3, ClusterHarness.SHORT_TTL), "on")
