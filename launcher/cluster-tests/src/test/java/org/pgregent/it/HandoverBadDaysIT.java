@@ -59,6 +59,25 @@ class HandoverBadDaysIT {
                 SwitchoverIT.request(leader, "POST", "/switchover", SwitchoverIT.switchoverBody(leader, candidate)));
     }
 
+    @Test
+    void theDiskOfThePoolersDatabasesFileIsFull() throws Exception {
+        try (ClusterHarness harness = pair("pooler-disk-full");
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode old = harness.started().leader();
+            DemoNode next = harness.nodesExcept(old).get(0);
+            pooler.awaitLeadsTo(old);
+            Path mountPoint = Files.createDirectory(old.directory().resolve("disk"));
+            try (SmallDisk disk = SmallDisk.at(mountPoint, "1m")) {
+                pooler.moveDatabasesFileTo(mountPoint.resolve("databases.ini"));
+                disk.fill(mountPoint.resolve("filler"));
+
+                assertThat(switchOver(old, next)).startsWith("200");
+
+                pooler.awaitLeadsTo(next);
+            }
+        }
+    }
+
     /** The position in the DCS is up to a loop_wait old, so the standby seems to be current until the key is released. */
     @Test
     void thePrimaryIsShutDownRightAfterABulkLoadThatTheStandbyHasMissed() throws Exception {

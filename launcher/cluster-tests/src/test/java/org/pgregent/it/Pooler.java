@@ -239,6 +239,13 @@ public final class Pooler implements AutoCloseable {
         ClusterHarness.signal("HUP", processes.get(0).pid());
     }
 
+    /** Moves the databases file, leaves a link in its place, and gives it the agent's user and group. */
+    void moveDatabasesFileTo(Path file) throws Exception {
+        Path link = directory.resolve("databases.ini");
+        Files.createSymbolicLink(link, Files.move(link, file));
+        ClusterHarness.run("chown", Files.getOwner(directory).getName() + ":", file.toString());
+    }
+
     String databases() throws IOException {
         return Files.readString(directory.resolve("databases.ini"));
     }

@@ -13,9 +13,13 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.pg.process.AtomicFiles;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Sets the host and port of the entries in PgBouncer's [databases] section, and leaves the rest of the file as it is. */
 final class DatabasesFile {
+
+    private static final Logger LOG = LoggerFactory.getLogger(DatabasesFile.class);
 
     private static final Pattern ENTRY = Pattern.compile("\\s*(\"(?:[^\"]|\"\")*\"|[^\\s=;#%\\[][^\\s=]*)\\s*=(.*)");
     private static final Pattern PARAMETER = Pattern.compile("\\s*(\\w+)\\s*=\\s*('(?:[^']|'')*'|\\S*)");
@@ -48,9 +52,7 @@ final class DatabasesFile {
         byte[] content = text.getBytes(StandardCharsets.ISO_8859_1);
         if (!exists) {
             AtomicFiles.write(file, content, PosixFilePermissions.fromString("rw-r--r--"));
-        } else if (canBeReplaced(file)) {
-            AtomicFiles.write(file, content, Files.getPosixFilePermissions(file));
-        } else {
+        } else if (!tryToReplace(file, content)) {
             // Overwrite before truncating, so that a full disk does not leave an empty file.
             try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE, StandardOpenOption.SYNC)) {
                 Channels.newOutputStream(channel).write(content);
@@ -59,13 +61,21 @@ final class DatabasesFile {
         }
     }
 
-    /** A new file would get the agent's owner and group, with which PgBouncer might no longer be able to read it. */
-    private static boolean canBeReplaced(Path file) throws IOException {
+    /** Replaces the file atomically. Returns false if it must be overwritten instead, for example on a full disk. */
+    private static boolean tryToReplace(Path file, byte[] content) throws IOException {
         PosixFileAttributes old = Files.readAttributes(file, PosixFileAttributes.class);
         String user = System.getProperty("user.name");
-        return Files.isWritable(file.getParent())
-                && old.owner().getName().equals(user)
-                && old.group().getName().equals(user);
+        // A new file would get the agent's owner and group, with which PgBouncer might no longer be able to read it.
+        if (!old.owner().getName().equals(user) || !old.group().getName().equals(user)) {
+            return false;
+        }
+        try {
+            AtomicFiles.write(file, content, old.permissions());
+            return true;
+        } catch (IOException e) {
+            LOG.debug("Could not replace {}; overwriting it instead", file, e);
+            return false;
+        }
     }
 
     /** Lines before the first section header count as entries, because the file may be included within [databases]. */
