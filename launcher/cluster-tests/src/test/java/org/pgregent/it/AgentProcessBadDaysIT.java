@@ -14,6 +14,8 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -61,8 +63,9 @@ class AgentProcessBadDaysIT {
         }
     }
 
-    @Test
-    void theJarIsOverwritten() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theJarIsOverwritten(boolean agentIsRestarted) throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = ClusterHarness.create("jar-overwritten", 1, ClusterHarness.LONG_TTL)
                         .withDcs("etcd3", etcd.section())) {
@@ -75,9 +78,15 @@ class AgentProcessBadDaysIT {
             Path release = Files.write(jar.resolveSibling("release.jar"), new byte[1000]);
             Files.write(release, Files.readAllBytes(jar), StandardOpenOption.APPEND);
             run("cp", release.toString(), jar.toString());
-            // Change a PostgreSQL parameter. To apply it, the agent must load further classes from the overwritten jar,
-            // which fails. The agent must then exit while PostgreSQL keeps running.
+            if (agentIsRestarted) {
+                harness.signalAgent(primary, "TERM");
+                Process agent = harness.cluster().agent(primary).orElseThrow();
+                harness.await("the agent to exit after SIGTERM", () -> !agent.isAlive());
+            }
+            // To shut down or to change a PostgreSQL parameter, the agent must load further classes from the
+            // overwritten jar, which fails. The agent must then exit while PostgreSQL keeps running.
             assertParameterChangeTerminatesOnlyTheAgent(etcd, harness, primary, started);
+            assertThat(harness.logOf(primary)).contains("exits after an internal error");
         }
     }
 

@@ -317,9 +317,10 @@ public final class Node implements NodeLifecycle {
     @Override
     public void stop() {
         stopping.set(true);
-        closeRest();
         Optional.ofNullable(agent.get()).ifPresent(Agent::requestShutdown);
         waker.run();
+        // This comes last: if it failed or hung before the request, the agent would keep the leader key without an API.
+        closeRest();
     }
 
     @Override

@@ -3,6 +3,8 @@ package org.pgregent.launcher.log;
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.LoggerContext;
+import ch.qos.logback.classic.spi.ThrowableProxy;
+import ch.qos.logback.classic.spi.ThrowableProxyUtil;
 import java.io.FilterOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -54,6 +56,8 @@ public final class ProgramLog {
         SLF4JBridgeHandler.removeHandlersForRootLogger();
         SLF4JBridgeHandler.install();
         INSTANCE.resetToDefault();
+        // Load the classes that log an exception now, because the exception may be that no class can be loaded.
+        ThrowableProxyUtil.asString(new ThrowableProxy(new Error(new Error())));
         return INSTANCE;
     }
 
