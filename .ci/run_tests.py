@@ -113,7 +113,9 @@ class TestClass:
         # A class that saturates the CPUs would make the others fail.
         # The kernel schedules all containers as one group, but each other agent as its own. Next to other classes,
         # SetupInContainersIT would get too little CPU time for the timers of regent init.
-        self.runs_alone = "KubernetesNode.start()" in source or "UnderLoad" in self.simple or self.simple == "SetupInContainersIT"
+        # ConnectingAndMonitoringIT uses the HAProxy example, whose health checks allow one second for a TLS handshake.
+        self.runs_alone = ("KubernetesNode.start()" in source or "UnderLoad" in self.simple
+                           or self.simple in ("SetupInContainersIT", "ConnectingAndMonitoringIT"))
         self.needs_kubernetes = "Kubernetes" in self.simple
 
     @property
@@ -365,7 +367,8 @@ def main():
     # The long tests run more agents. With two of them per core, regentctl can time out before it has connected.
     cores = os.cpu_count() or 2
     least = wanted.jobs or (2 * cores if suites == ["gate"] else cores)
-    most = wanted.jobs or 3 * cores
+    # Every long class has idle phases. If each of those let another class start, they would starve each other later.
+    most = wanted.jobs or (3 * cores if suites == ["gate"] else cores * 3 // 2)
     if not wanted.no_build:
         code = build("gate" not in suites)
         if code and "gate" not in suites:

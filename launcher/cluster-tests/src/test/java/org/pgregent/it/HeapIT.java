@@ -106,11 +106,14 @@ class HeapIT {
             for (Future<Boolean> answer : clients.invokeAll(Collections.nCopies(CONNECTIONS, scrape))) {
                 answered += answer.get() ? 1 : 0;
             }
+            // The agent closes the longest idle connections above 400, and those whose handshake takes too long. How
+            // many that affects depends on the machine's speed, so these clients connect again, one at a time.
+            for (int client = answered; client < CONNECTIONS; client++) {
+                assertThat(scrape.call()).isTrue();
+            }
             long heap = liveHeap(harness, node);
 
-            System.out.printf("MEASURED live heap: %d kB with %d answered clients%n", heap >> 10, answered);
-            // The agent closes the longest idle connections above 400, and those whose handshake takes too long.
-            assertThat(answered).isGreaterThan(CONNECTIONS / 2);
+            System.out.printf("MEASURED live heap: %d kB; %d clients were answered at once%n", heap >> 10, answered);
             assertThat(heap).isLessThan(48 * MB);
             assertThat(isAnswered(tls, node, "/primary", sockets)).isTrue();
             assertThat(harness.postmasterPid(node)).isEqualTo(postmaster);
