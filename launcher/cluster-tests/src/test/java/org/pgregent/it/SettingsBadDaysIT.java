@@ -26,7 +26,8 @@ class SettingsBadDaysIT extends SharedCluster {
     private void divergeAndFailOver() throws Exception {
         SyncSteps.awaitVoters(harness, "/sync", 1);
         SyncSteps.holdBackWal(harness, primary, standby);
-        harness.execute(primary, "SET synchronous_commit = local; SELECT txid_current()");
+        // PostgreSQL flushes a commit only if the transaction has written WAL before it.
+        harness.execute(primary, "SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'lost', '')");
         failOver(primary);
     }
 
