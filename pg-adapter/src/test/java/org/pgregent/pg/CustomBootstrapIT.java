@@ -142,8 +142,9 @@ class CustomBootstrapIT {
 
     @Test
     void aRejectedPasswordIsNotPartOfTheError() throws Exception {
+        // Before PostgreSQL 15, single-user mode ignores shared_preload_libraries.
         Map<String, String> parameters =
-                Map.of("password_encryption", "scram-sha-256", "shared_preload_libraries", "passwordcheck");
+                Map.of("password_encryption", "scram-sha-256", "session_preload_libraries", "passwordcheck");
         Credentials weak = new Credentials("postgres", Optional.of("s3cret"), Map.of());
         PgConfig config = PgFixture.withBootstrap(
                 PgFixture.config(tempDir.resolve("a"), "a", FreePorts.take(), new Authentication(weak, weak, weak)),
