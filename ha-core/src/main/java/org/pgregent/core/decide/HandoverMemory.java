@@ -38,7 +38,7 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
         /** The handover could not be completed, so PostgreSQL is started as primary again. */
         TAKE_BACK;
 
-        boolean precedesDrain() {
+        public boolean precedesDrain() {
             return this == CONNECT || this == CHECKPOINT;
         }
     }

@@ -13,6 +13,7 @@ import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
@@ -27,10 +28,11 @@ final class FailoverWithoutPrimary {
         Optional<Long> broken = s.memory().leader().brokenSince();
         if (broken.isEmpty()
                 || !Handover.isFailover(s)
-                || s.memory().handover().progress().isPresent()
+                || isStoppedForThisRequest(s)
                 || s.node()
                         .runningTask()
-                        .filter(task -> task.kind() != TaskKind.START_PRIMARY)
+                        .filter(task -> task.kind() != TaskKind.START_PRIMARY
+                                && !task.kind().keepsPostgresRunning())
                         .isPresent()) {
             return Optional.empty();
         }
@@ -78,5 +80,15 @@ final class FailoverWithoutPrimary {
                 : s.start(
                         new Action.StopPostgres(true),
                         request.description() + ": PostgreSQL does not accept writes: stopping it in immediate mode");
+    }
+
+    /** Returns whether {@link Handover} has begun to stop PostgreSQL for this request, and so will also answer it. */
+    private static boolean isStoppedForThisRequest(Situation s) {
+        return s.memory()
+                .handover()
+                .progress()
+                .filter(progress -> !progress.phase().precedesDrain())
+                .map(HandoverMemory.Progress::version)
+                .equals(s.request().map(Versioned::version));
     }
 }

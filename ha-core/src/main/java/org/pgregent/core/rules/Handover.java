@@ -180,8 +180,8 @@ final class Handover {
         return s.dueRequest().filter(request -> !request.value().isSwitchover()).isPresent();
     }
 
-    /** Abandons a handover that cannot finish cleanly, so that {@link FailoverWithoutPrimary} handles the request. */
-    private static Memory abandon(Situation s) {
+    /** Abandons a handover or its rollback, so that the rules for a leader whose PostgreSQL is down take over. */
+    static Memory abandon(Situation s) {
         return s.memory().with(s.memory().handover().cancelled());
     }
 
@@ -241,7 +241,7 @@ final class Handover {
         return s.then(
                 new Action.ClearFailover(s.request().orElseThrow().version()),
                 why,
-                s.memory().with(s.memory().handover().cancelled()));
+                s.isHandingOver(Phase.TAKE_BACK) ? s.memory() : abandon(s));
     }
 
     static Optional<Decision> queryMembers(Situation s, FailoverRequest request, List<NodeName> members, Memory next) {
@@ -316,9 +316,12 @@ final class Handover {
             return s.then(new Action.Wait(), "manual failover: PostgreSQL did not shut down cleanly", abandon(s));
         }
         if (control.isEmpty()) {
+            // The candidate of a failover need not be a synchronous standby, so it may lack acknowledged commits.
             return stopping
                     ? Optional.empty()
-                    : Successor.afterStopTimeout(s).or(() -> beginRollback(s, "PostgreSQL did not shut down cleanly"));
+                    : Successor.afterStopTimeout(s)
+                            .filter(release -> !isFailover(s))
+                            .or(() -> beginRollback(s, "PostgreSQL did not shut down cleanly"));
         }
         Optional<FailoverRequest> request = s.dueRequest()
                 .filter(r -> r.version().equals(handover.get().version()))
@@ -376,9 +379,7 @@ final class Handover {
             return s.request().isPresent()
                     ? deleteRequest(s, s.request().get().value().description() + ": " + why)
                     : s.thenSoon(
-                            "canceling the handover: " + why + ", and the request was withdrawn",
-                            s.memory().with(s.memory().handover().cancelled()),
-                            SOON);
+                            "canceling the handover: " + why + ", and the request was withdrawn", abandon(s), SOON);
         }
         boolean checkpointing = s.postgres()
                         .control()
@@ -453,9 +454,9 @@ final class Handover {
             return s.thenSoon(why + ": waiting for the guard to confirm the lease deadline", next, SOON);
         }
         Optional<Decision> announcing = s.announceStart(next);
-        return announcing.isPresent()
-                ? announcing
-                : s.start(new Action.StartPrimary(), why + ": starting as primary again", next);
+        // Entering the phase again gives each attempt the full time to start.
+        return announcing.or(() -> s.start(
+                new Action.StartPrimary(), why + ": starting as primary again", enterPhase(s, Phase.TAKE_BACK)));
     }
 
     static Optional<Decision> awaitNewLeader(Situation s) {

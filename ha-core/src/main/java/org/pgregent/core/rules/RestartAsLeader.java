@@ -6,6 +6,7 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
@@ -30,13 +31,11 @@ final class RestartAsLeader {
         if (s.postgres().process() == Process.RUNNING) {
             return handleUnresponsive(s);
         }
-        Duration down =
-                s.now().since(s.memory().leader().brokenSince().orElse(s.now().monotonicNanos()));
-        Duration limit = s.settings().primaryStartTimeout();
-
         if (s.postgres().process() == Process.STARTING) {
-            return releaseIfStandbyStillStarting(s).or(() -> leaderStarting(s, limit.minus(down)));
+            return releaseIfStandbyStillStarting(s).or(() -> leaderStarting(s));
         }
+        Duration down = unresponsiveFor(s);
+        Duration limit = s.settings().primaryStartTimeout();
         // PostgreSQL cannot start while pg_control is unreadable, so give up after ttl, not primary_start_timeout.
         boolean unreadable =
                 s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
@@ -101,6 +100,19 @@ final class RestartAsLeader {
         return s.now().since(s.memory().leader().brokenSince().orElse(s.now().monotonicNanos()));
     }
 
+    /**
+     * Returns how much longer the leader waits for its PostgreSQL before another member may take over. The rollback of a
+     * handover has its own time, even if primary_start_timeout is zero, because only this node is known to have all WAL.
+     */
+    static Duration timeLeftToStart(Situation s) {
+        return s.memory()
+                .handover()
+                .progress()
+                .filter(progress -> progress.phase() == Phase.TAKE_BACK)
+                .map(rollback -> s.settings().startTimeout().minus(s.now().since(rollback.sinceNanos())))
+                .orElseGet(() -> s.settings().primaryStartTimeout().minus(unresponsiveFor(s)));
+    }
+
     private static boolean isUnresponsiveForLong(Situation s) {
         return unresponsiveFor(s).compareTo(s.settings().primaryStartTimeout()) > 0
                 && unresponsiveFor(s).compareTo(s.settings().ttl()) > 0;
@@ -123,7 +135,8 @@ final class RestartAsLeader {
                         () -> s.start(
                                 new Action.StopPostgres(true),
                                 "PostgreSQL has not responded or sent WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
-                                        .formatted(unresponsiveFor(s).toSeconds())))
+                                        .formatted(unresponsiveFor(s).toSeconds()),
+                                Handover.abandon(s)))
                 : Optional.empty();
     }
 
@@ -181,7 +194,8 @@ final class RestartAsLeader {
                 : Optional.empty();
     }
 
-    private static Optional<Decision> leaderStarting(Situation s, Duration left) {
+    private static Optional<Decision> leaderStarting(Situation s) {
+        Duration left = timeLeftToStart(s);
         // A failed restart has already used up the request's timeout, so do not also wait primary_start_timeout.
         boolean timedOut = left.isNegative()
                 || s.memory().failure(TaskKind.RESTART_PRIMARY).isPresent();
@@ -192,7 +206,10 @@ final class RestartAsLeader {
         }
         return Successor.ifSuccessorExists(
                         s,
-                        () -> s.start(new Action.StopPostgres(true), "stopped PostgreSQL because of startup timeout"))
+                        () -> s.start(
+                                new Action.StopPostgres(true),
+                                "stopped PostgreSQL because of startup timeout",
+                                Handover.abandon(s)))
                 .or(() -> s.waitBecause(
                         "primary start has timed out, but continuing to wait because failover is not possible",
                         RunningTask.SOON));

@@ -75,15 +75,15 @@ final class RunningTask {
         }
         boolean lateStart = task.kind() == TaskKind.START_PRIMARY
                 && s.iLead()
-                && s.memory()
-                        .leader()
-                        .brokenSince()
-                        .map(since ->
-                                s.now().since(since).compareTo(s.settings().primaryStartTimeout()) > 0)
-                        .orElse(false);
+                && !s.paused()
+                && RestartAsLeader.timeLeftToStart(s).isNegative();
         Optional<Decision> cancelled = lateStart
                 ? Successor.ifSuccessorExists(
-                        s, () -> s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout"))
+                        s,
+                        () -> s.then(
+                                new Action.CancelTask(),
+                                "stopped PostgreSQL because of startup timeout",
+                                Handover.abandon(s)))
                 : Optional.empty();
         if (cancelled.isPresent()) {
             return cancelled;

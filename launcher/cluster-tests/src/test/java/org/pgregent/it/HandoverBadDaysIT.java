@@ -178,6 +178,61 @@ class HandoverBadDaysIT {
         }
     }
 
+    /** The candidate receives no more WAL, but lags so little that it could win an election. */
+    @Test
+    void aSwitchoverIsRolledBackAlthoughPrimaryStartTimeoutIsZero() throws Exception {
+        try (ClusterHarness harness =
+                pair("rollback-at-once").withDynamic("primary_start_timeout", 0).started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
+            Path ident = primary.dataDir().resolve("pg_ident.conf");
+            replaceWithPipe(ident);
+            ClusterHarness.signal("STOP", receiver);
+            try {
+                FutureTask<String> response = new FutureTask<>(() -> switchOver(primary, standby));
+                new Thread(response).start();
+                // The new postmaster waits for the end of this file, so its start lasts for several HA cycles.
+                run("sh", "-c", "exec 3>$0; rm $0; sleep 3", ident.toString());
+
+                assertThat(response.get()).startsWith("503 Switchover failed: rolling back the handover");
+                assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+                assertThat(harness.logOf(primary)).doesNotContain("because of startup timeout");
+            } finally {
+                ClusterHarness.signal("CONT", receiver);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theStandbyTakesOverIfTheRollbackOfASwitchoverHangs(boolean onRequest) throws Exception {
+        try (ClusterHarness harness = pair("rollback-hangs-" + onRequest)
+                .withDynamic("primary_start_timeout", onRequest ? 3600 : 10)
+                .started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
+            // PostgreSQL reads this file at every start, and has no reason to write it again after this checkpoint.
+            harness.execute(primary, "CHECKPOINT");
+            replaceWithPipe(primary.dataDir().resolve("pg_multixact/offsets/0000"));
+            ClusterHarness.signal("STOP", receiver);
+            try {
+                assertThat(switchOver(primary, standby)).startsWith("503");
+                harness.awaitInLog(primary, "starting as primary again");
+            } finally {
+                ClusterHarness.signal("CONT", receiver);
+            }
+
+            if (onRequest) {
+                assertThat(failOver(harness, primary, standby)).startsWith("200");
+            }
+
+            assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
+            harness.assertNoSplitBrain(primary, standby);
+        }
+    }
+
     @Test
     void aSwitchoverToANodeWithAWrongConnectAddressIsRefused() throws Exception {
         try (ClusterHarness harness = pair("wrong-address").started()) {
@@ -224,12 +279,15 @@ class HandoverBadDaysIT {
         }
     }
 
-    private static void crashIntoEndlessRecovery(ClusterHarness harness, DemoNode primary) throws Exception {
-        // Replace a file that PostgreSQL's startup process reads before recovery with a named pipe. Opening the pipe
-        // blocks forever, so crash recovery never finishes.
-        Path file = primary.dataDir().resolve("pg_logical/replorigin_checkpoint");
+    /** Makes a process that opens the file block forever. */
+    private static void replaceWithPipe(Path file) throws Exception {
         Files.delete(file);
         run("mkfifo", "-m", "666", file.toString());
+    }
+
+    private static void crashIntoEndlessRecovery(ClusterHarness harness, DemoNode primary) throws Exception {
+        // PostgreSQL's startup process reads this file before recovery.
+        replaceWithPipe(primary.dataDir().resolve("pg_logical/replorigin_checkpoint"));
         harness.killPostgres(primary);
         harness.awaitInLog(primary, "starting primary after failure");
     }
@@ -263,6 +321,57 @@ class HandoverBadDaysIT {
             assertThat(failOver(harness, primary, standby)).startsWith("200");
             assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
             harness.assertNoSplitBrain(primary, standby);
+        }
+    }
+
+    @Test
+    void aFailoverIsCarriedOutIfThePrimaryCrashesDuringItsCheckpoint() throws Exception {
+        try (ClusterHarness harness = pair("crash-in-checkpoint")
+                .withDynamic("primary_start_timeout", 3600)
+                .started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            ClusterHarness.signal("STOP", pidOf(harness, primary, "checkpointer"));
+            FutureTask<String> response = new FutureTask<>(() -> failOver(harness, primary, standby));
+            new Thread(response).start();
+            harness.awaitInLog(primary, "manual failover: running a checkpoint");
+
+            replaceWithPipe(primary.dataDir().resolve("pg_logical/replorigin_checkpoint"));
+            harness.killPostgres(primary);
+
+            assertThat(response.get()).startsWith("200");
+            assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(standby);
+            harness.assertNoSplitBrain(primary, standby);
+        }
+    }
+
+    private static long pidOf(ClusterHarness harness, DemoNode node, String backendType) throws Exception {
+        return Long.parseLong(harness.awaitValue(
+                node, "SELECT pid FROM pg_stat_activity WHERE backend_type = '" + backendType + "'"));
+    }
+
+    @Test
+    void aFailoverInPauseIsRolledBackIfThePrimaryHadToBeKilled() throws Exception {
+        try (ClusterHarness harness = SyncSteps.inMode(
+                        ClusterHarness.create("killed-in-pause", 3, ClusterHarness.LONG_TTL), "on")
+                .withDynamic("maximum_lag_on_failover", 1 << 30)
+                .withDynamic("primary_stop_timeout", 3)
+                .started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            SyncSteps.awaitVoters(harness, "/sync", 1);
+            DemoNode behind = SyncSteps.awaitVoters(harness, "/async", 1).get(0);
+            SwitchoverIT.request(primary, "PATCH", "/config", "{\"pause\": true}");
+            for (DemoNode node : harness.nodes()) {
+                harness.await(
+                        "pause mode", () -> harness.getJson(node, "/patroni").containsKey("pause"));
+            }
+            SyncSteps.holdBackWal(harness, primary, behind);
+            SyncSteps.awaitWrites(harness);
+            // The shutdown checkpoint does not begin until this process has exited.
+            ClusterHarness.signal("STOP", pidOf(harness, primary, "autovacuum launcher"));
+
+            assertThat(failOver(harness, primary, behind)).startsWith("503").contains("did not shut down cleanly");
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
         }
     }
 
