@@ -69,7 +69,7 @@ final class FailoverWithoutPrimary {
             return Handover.deleteRequest(
                     s, Handover.notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
         }
-        if (s.postgres().isStopped() && !s.busy()) {
+        if (s.postgres().isStopped() && !s.node().isRunning(TaskKind.START_PRIMARY)) {
             return s.then(
                     new Action.ReleaseLeadership(Optional.empty()),
                     "manual failover: PostgreSQL is down: releasing the leader key without waiting for the candidate to catch up",

@@ -129,7 +129,7 @@ final class RestartAsLeader {
                     giveUp(s));
             return s.inStandbyCluster() ? Successor.ifSuccessorExists(s, release) : release.get();
         }
-        return isUnresponsiveForLong(s)
+        return isUnresponsiveForLong(s) && timeLeftToStart(s).isNegative()
                 ? Successor.ifSuccessorExists(
                         s,
                         () -> s.start(
