@@ -26,6 +26,7 @@ import org.pgregent.launcher.config.HostCheck;
 import org.pgregent.launcher.config.LauncherConfig;
 import org.pgregent.launcher.config.WitnessConfig;
 import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.DcsKeys;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.schema.Problem;
 import org.pgregent.launcher.config.schema.Problem.Severity;
@@ -192,8 +193,7 @@ final class ConfigCommands {
         Document effective = EffectiveConfig.inEffect(written, Schema.local(), LauncherConfig.check(written, catalog))
                 .without(BOOTSTRAP_DCS);
         for (String section : written.values().keySet()) {
-            boolean isDcsSection = catalog.forSection(section).isPresent()
-                    || LauncherConfig.OTHER_PATRONI_DCS_SECTIONS.contains(section);
+            boolean isDcsSection = catalog.forSection(section).isPresent() || DcsKeys.SECTIONS.contains(section);
             if (isDcsSection && !section.equals(config.dcs().section())) {
                 effective = effective.without(List.of(section));
             }

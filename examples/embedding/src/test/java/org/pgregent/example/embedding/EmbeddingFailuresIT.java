@@ -19,7 +19,7 @@ import org.pgregent.PgRegentException;
 import org.pgregent.Role;
 import org.pgregent.dcs.testkit.FreePorts;
 
-/** Checks that the application learns of each failure of its agent. No test starts PostgreSQL. */
+/** Checks that the application learns of each failure of its agent, and that the same settings otherwise work. */
 @Timeout(600)
 class EmbeddingFailuresIT {
 
@@ -88,6 +88,26 @@ class EmbeddingFailuresIT {
                     .hasMessageContaining("this JVM already runs server 1 in " + directory.resolve("n1-quorum"));
         }
         second.start().close();
+    }
+
+    @Test
+    void startThrowsIfThePluginOfTheDcsIsMissing() throws Exception {
+        assertThatThrownBy(node("n1", FreePorts.take()).etcd(HOST + ":2379")::start)
+                .isInstanceOf(PgRegentException.class)
+                .hasMessageContaining("pgregent-dcs-etcd");
+    }
+
+    @Test
+    void theTypedSettingsAreEnoughToCreateACluster() throws Exception {
+        try (PgRegent agent = nodeWithQuorumServer("n1", FreePorts.take())
+                .parameter("unix_socket_directories", directory.toString())
+                .bootstrap()
+                .start()) {
+            while (agent.role() != Role.PRIMARY) {
+                assertThat(failure).isNotDone();
+                Thread.sleep(100);
+            }
+        }
     }
 
     @Test

@@ -18,6 +18,7 @@ import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Tags;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.launcher.config.schema.DcsKeys;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.schema.PostgresKeys;
 import org.pgregent.launcher.config.schema.Problem;
@@ -44,8 +45,7 @@ public record LauncherConfig(
         LogConfig log,
         Document document) {
 
-    /** Patroni's other DCS types. If the configuration selects one that has no provider, startup fails. */
-    public static final List<String> OTHER_PATRONI_DCS_SECTIONS = List.of("exhibitor", "kubernetes", "raft");
+    private static final Set<String> UNSUPPORTED_DCS = Set.of("exhibitor", "raft");
 
     /** The {@code postgresql} keys that are parsed into PgConfig and that the dynamic configuration may also set. */
     private static final Set<String> IN_PG_CONFIG =
@@ -174,15 +174,19 @@ public record LauncherConfig(
     }
 
     public static Optional<DcsSection> dcs(Section top, ProviderCatalog catalog, List<String> problems) {
-        for (String section : Stream.concat(catalog.sections().stream(), OTHER_PATRONI_DCS_SECTIONS.stream())
+        for (String section : Stream.concat(catalog.sections().stream(), DcsKeys.SECTIONS.stream())
                 .distinct()
                 .sorted()
                 .toList()) {
             if (top.values().get(section) instanceof Map<?, ?> map && !map.isEmpty()) {
                 if (catalog.forSection(section).isEmpty()) {
                     // Falling back to another section would put this node in a different DCS than the other nodes.
-                    problems.add(section + " is not a supported DCS: migrate the cluster to one of "
-                            + String.join(", ", catalog.sections()) + " first, and remove this section");
+                    problems.add(
+                            UNSUPPORTED_DCS.contains(section)
+                                    ? section + " is not a supported DCS: migrate the cluster to one of "
+                                            + String.join(", ", catalog.sections()) + " first, and remove this section"
+                                    : section + " needs a DCS plug-in that is not on the class path: add pgregent-dcs-"
+                                            + section.replace("etcd3", "etcd"));
                     return Optional.empty();
                 }
                 Map<String, Object> settings = new LinkedHashMap<>();
