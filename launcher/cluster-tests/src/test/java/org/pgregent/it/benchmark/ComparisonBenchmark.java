@@ -226,7 +226,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
                         .max()
                         .orElseThrow();
                 results.add(figure + " (s)", agent, (resumed - last) / 1e9);
-                if (agent.equals(PGREGENT) && etcd.isPresent() && figure.startsWith("Switchover")) {
+                if (agent.equals(PGREGENT) && etcd.isPresent() && stopped.isEmpty()) {
                     recordPhases(figure, old, harness.awaitLeaderOtherThan(old));
                 }
             }
@@ -235,9 +235,10 @@ final class ComparisonBenchmark implements Callable<Integer> {
 
         /** An agent's timings are exact only for its own phases, so both the old and the new leader are queried. */
         private void recordPhases(String figure, DemoNode old, DemoNode next) throws Exception {
+            String change = figure.startsWith("Switchover") ? "last_switchover" : "last_failover";
             for (DemoNode node : List.of(old, next)) {
                 harness.await("the timings of " + node.name(), () -> {
-                    if (!(harness.getJson(node, "/regent/explain").get("last_switchover") instanceof Map<?, ?> last
+                    if (!(harness.getJson(node, "/regent/explain").get(change) instanceof Map<?, ?> last
                             && next.name().equals(last.get("to"))
                             && last.get("phases") instanceof Map<?, ?> phases)) {
                         return false;
