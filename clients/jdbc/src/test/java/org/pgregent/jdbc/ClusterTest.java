@@ -29,6 +29,7 @@ class ClusterTest {
 
     private HttpServer agent;
     private URI uri;
+    private volatile String leader = "n\\u00e4\\\"1";
 
     @BeforeEach
     void startAgent() throws IOException {
@@ -46,9 +47,9 @@ class ClusterTest {
 
     private String members(boolean draining) {
         return """
-                {"members": [{"name": "n\\u00e4\\"1", "role": "leader", "state": "running", "api_url": "%spatroni", \
+                {"members": [{"name": "%s", "role": "leader", "state": "running", "api_url": "%spatroni", \
                 "host": "::1", "port": 1, "tags": {"a": [1.5, null, {}]}}, {"name": "starting"}], "draining": %s}\
-                """.formatted(uri, draining);
+                """.formatted(leader, uri, draining);
     }
 
     private static void reply(HttpExchange exchange, int status, String body) throws IOException {
@@ -87,10 +88,24 @@ class ClusterTest {
                 stream.flush();
                 assertThat(events.take()).isInstanceOf(ClusterEvent.SwitchoverBegins.class);
                 assertThat(events.take()).isInstanceOf(ClusterEvent.LeaderChanged.class);
+                assertThat(events.take()).isInstanceOf(ClusterEvent.MembersChanged.class);
                 assertThat(cluster.topology().draining(System.nanoTime())).isTrue();
             }
             streams.take();
             assertThat(cluster.topology().drainStart()).isEmpty();
+        }
+    }
+
+    @Test
+    void aSwitchoverReturnsTheRequestedCandidateOnceItIsThePrimary() throws Exception {
+        agent.createContext("/switchover", exchange -> {
+            Object candidate = Json.object(new String(exchange.getRequestBody().readAllBytes(), UTF_8))
+                    .get("candidate");
+            leader = String.valueOf(candidate);
+            reply(exchange, 200, "Successfully switched over");
+        });
+        try (Cluster cluster = Cluster.connect(List.of(uri))) {
+            assertThat(cluster.switchover("n2").name()).isEqualTo("n2");
         }
     }
 

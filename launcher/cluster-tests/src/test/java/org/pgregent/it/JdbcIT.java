@@ -11,6 +11,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
@@ -328,6 +329,35 @@ class JdbcIT {
             awaitResult(promoted, SESSIONS, "0");
             assertThat(query(reader, "SELECT pg_is_in_recovery()")).isEqualTo("t");
         }
+    }
+
+    @Test
+    void readersAvoidAStandbyWithTheTagNoloadbalance() throws Exception {
+        DataSource source = asApp(RegentDataSource.replicas(cluster)).build();
+        try (Connection reader = source.getConnection()) {
+            DemoNode tagged = serverOf(reader);
+            setTags(tagged, Map.of("noloadbalance", true));
+            while (serverOf(reader).equals(tagged)) {
+                Thread.sleep(100);
+            }
+            for (int i = 0; i < 10; i++) {
+                try (Connection another = source.getConnection()) {
+                    assertThat(serverOf(another)).isNotEqualTo(tagged);
+                }
+            }
+            setTags(tagged, Map.of());
+            harness.await(
+                    "the tag to be removed",
+                    () -> !harness.getJson(tagged, "/cluster").toString().contains("noloadbalance=true"));
+        }
+    }
+
+    private void setTags(DemoNode node, Map<String, Object> tags) throws Exception {
+        harness.edit(node, config -> {
+            config.put("tags", tags);
+            return config;
+        });
+        harness.signalAgent(node, "HUP");
     }
 
     private DemoNode serverOf(Connection connection) throws SQLException {

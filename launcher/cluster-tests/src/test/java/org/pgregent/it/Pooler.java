@@ -250,6 +250,10 @@ public final class Pooler implements AutoCloseable {
         return Files.readString(directory.resolve("databases.ini"));
     }
 
+    void freeze() throws Exception {
+        ClusterHarness.signal("STOP", processes.get(0).pid());
+    }
+
     void kill() {
         processes.forEach(process -> process.destroyForcibly().onExit().join());
         processes.clear();

@@ -165,6 +165,33 @@ public class PoolerIT {
     }
 
     @Test
+    void aPauseEndsWhenThePoolersOnlyAgentIsRestartedAndAHangingPoolerDoesNotBlockAFailover() throws Exception {
+        try (ClusterHarness harness = cluster("pooler-own-agent", "off", 20);
+                Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
+            DemoNode owner = harness.nodes().get(0);
+            DemoNode old = awaitCandidates(harness.started(), false);
+            pooler.awaitLeadsTo(old);
+            try (Connection batch = pooler.connect()) {
+                beginTransaction(batch);
+                FutureTask<?> request = new FutureTask<>(() -> CtlProgram.viaDcs(old, "", "switchover", "--force"));
+                new Thread(request).start();
+                harness.await("the pooler to be paused", () -> pooler.log().contains("PAUSE command issued"));
+                harness.killAgent(owner);
+                request.get();
+                assertThat(pooler.log().split("PAUSE command issued", 2)[1]).doesNotContain("RESUME");
+            }
+            harness.start(owner);
+            DemoNode leader = awaitCandidates(harness, false);
+            pooler.awaitLeadsTo(leader);
+
+            pooler.freeze();
+            harness.killAgentAndPostgres(leader);
+
+            harness.execute(harness.awaitLeaderOtherThan(leader), "CREATE TABLE written ()");
+        }
+    }
+
+    @Test
     void aPoolerThatWasDownDuringASwitchoverAndBackLeadsToThePrimary() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("pooler-down", 2, ClusterHarness.LONG_TTL);
                 Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
