@@ -1,5 +1,6 @@
 package org.pgregent.core.rules;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -201,14 +202,28 @@ final class SyncLeader {
                     s, sync, "rewriting the /sync key, so that an earlier unconfirmed write cannot take effect later");
         }
         // If pg_stat_replication cannot be queried, all standbys appear absent. Keep synchronous_standby_names as long
-        // as enough of them report in their member keys that they are streaming.
+        // as enough of them report in their member keys that they are streaming, or may be about to. A standby that
+        // was removed from the /sync key could not be added again, which would rule out a failover.
         boolean unchanged = s.postgres().rejectsAgent()
                 && !names.isEmpty()
                 && names.standbys().stream()
-                                .filter(name -> hasReportedPosition(s, name, Lsn.ZERO))
+                                .filter(name ->
+                                        hasReportedPosition(s, name, Lsn.ZERO) || mayBeReconnecting(s, sync, name))
                                 .count()
                         >= names.count();
         return unchanged ? Optional.empty() : terminateForeignSenders(s).or(() -> nextStep(s, sync, names));
+    }
+
+    /** After a restart of the primary, a standby needs some time to reconnect, and an HA cycle to report that. */
+    private static boolean mayBeReconnecting(Situation s, SyncView sync, String standby) {
+        Duration limit = Successor.RECONNECT_TIME.plus(s.settings().loopWait());
+        return s.memory()
+                        .sync()
+                        .primarySince()
+                        .filter(at -> s.now().since(at).compareTo(limit) < 0)
+                        .isPresent()
+                && s.cluster().members().stream()
+                        .anyMatch(m -> m.name().value().equals(standby) && m.isRunning() && sync.isVoter(m.name()));
     }
 
     private static boolean hasReportedPosition(Situation s, String standby, Lsn position) {
