@@ -3,6 +3,7 @@ package org.pgregent.core.sim;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -187,8 +188,9 @@ final class FailoverRequests {
     /**
      * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
      * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
-     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. An
-     * expired request that is still in the /failover key is overwritten.
+     * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. It
+     * chooses the one with the most WAL: the former primary, as docs/safety.md advises. An expired request that is still
+     * in the /failover key is overwritten.
      */
     void failOverIfVotersCannotOpen() {
         boolean expired = cluster.scheduler().now() - changedAt
@@ -197,8 +199,8 @@ final class FailoverRequests {
                 && (currentRequest().isEmpty() || expired)
                 && cluster.nodes().stream().anyMatch(node -> node.postgres().awaitsSnapshot())) {
             cluster.nodes().stream()
-                    .filter(node -> node.reports("may lack acknowledged commits"))
-                    .findFirst()
+                    .filter(node -> node.reports("may lack acknowledged commits") && node.postgres().wal != null)
+                    .max(Comparator.comparing(node -> node.postgres().wal.lsn()))
                     .ifPresent(this::failOverTo);
         }
     }
