@@ -77,7 +77,12 @@ final class Following {
         // Keep the old upstream while replay is paused: before PostgreSQL 13, the restart would resume replay.
         boolean wouldResume =
                 isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
-        if (!known || alreadyFollowing || wouldResume || s.backingOff(TaskKind.FOLLOW)) {
+        // Writing a standby's configuration would remove the synchronous_standby_names of a pending promotion.
+        if (!known
+                || alreadyFollowing
+                || wouldResume
+                || s.node().promotionRequested()
+                || s.backingOff(TaskKind.FOLLOW)) {
             return Optional.empty();
         }
         return s.start(

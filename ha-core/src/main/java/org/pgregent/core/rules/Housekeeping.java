@@ -24,7 +24,10 @@ final class Housekeeping {
                 .map(c ->
                         c.equals(s.settings().postgresIn(s.cluster(), s.node()).fingerprint()))
                 .orElse(false);
+        // A standby's configuration lacks the synchronous_standby_names that was set for the promotion.
+        boolean beingPromoted = s.node().promotionRequested() && s.postgres().standbySignal();
         return applied
+                        || beingPromoted
                         || s.backingOff(TaskKind.APPLY_CONFIGURATION)
                         || s.postgres().role().isEmpty() && !s.postgres().rejectsAgent()
                         || s.cluster().config().isEmpty()

@@ -2,11 +2,14 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -134,14 +137,7 @@ class LoginBadDaysIT {
             start(harness, "off");
             DemoNode first = harness.leader();
             Optional<Long> postmaster = harness.postmasterPid(first);
-            harness.killAgent(first);
-            harness.edit(first, config -> {
-                var users = ClusterHarness.section(ClusterHarness.section(config, "postgresql"), "authentication");
-                ClusterHarness.section(users, "superuser").put("password", "wrong");
-                ClusterHarness.section(users, "replication").put("password", "wrong");
-                return config;
-            });
-            harness.start(first);
+            restartWithWrongPasswords(harness, first);
 
             harness.awaitInLog(first, "No progress for", "regentctl reload");
             assertThat(SyncSteps.awaitWrites(harness)).isEqualTo(first);
@@ -155,6 +151,49 @@ class LoginBadDaysIT {
                                     + harness.nodesExcept(first).get(0).name() + "\"}"))
                     .startsWith("200");
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isNotEqualTo(first);
+        }
+    }
+
+    private static void restartWithWrongPasswords(ClusterHarness harness, DemoNode node) throws Exception {
+        harness.killAgent(node);
+        harness.edit(node, config -> {
+            var users = ClusterHarness.section(ClusterHarness.section(config, "postgresql"), "authentication");
+            ClusterHarness.section(users, "superuser").put("password", "wrong");
+            ClusterHarness.section(users, "replication").put("password", "wrong");
+            return config;
+        });
+        harness.start(node);
+    }
+
+    @Test
+    void aPromotionStaysSynchronousIfTheAgentRestartsWithoutAValidPassword() throws Exception {
+        try (ClusterHarness harness = cluster("promotion-no-password").withDynamic("ttl", 45)) {
+            Path hold = harness.nodes().get(0).directory().resolve("hold");
+            for (DemoNode node : harness.nodes()) {
+                harness.edit(node, config -> {
+                    var postgresql = ClusterHarness.section(config, "postgresql");
+                    postgresql.put("pre_promote", "touch " + hold);
+                    postgresql.put(
+                            "recovery_conf",
+                            Map.of("restore_command", "while test -e " + hold + "; do sleep 1; done; false"));
+                    return config;
+                });
+            }
+            start(harness, "on");
+            SyncSteps.patch(harness, "{\"primary_start_timeout\": 600}");
+            DemoNode old = harness.leader();
+            DemoNode next = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
+            SwitchoverIT.requestHandover(harness, old, "/switchover", SwitchoverIT.switchoverBody(old, next));
+            harness.await(
+                    "the promotion signal", () -> Files.exists(next.dataDir().resolve("promote")));
+
+            restartWithWrongPasswords(harness, next);
+            harness.awaitInLog(next, "the agent cannot query it");
+            Files.delete(hold);
+
+            assertThat(harness.awaitValue(
+                            next, "SELECT current_setting('synchronous_standby_names') WHERE NOT pg_is_in_recovery()"))
+                    .contains(old.name());
         }
     }
 
