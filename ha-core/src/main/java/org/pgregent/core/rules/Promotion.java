@@ -125,7 +125,7 @@ final class Promotion {
      * Stops other nodes from waiting for this one after its promotion failed. A failover request is deleted. A
      * switchover request is kept without its candidate, so that the next leader still needs the old leader's WAL.
      */
-    private static Optional<Decision> withdrawFromRequest(Situation s) {
+    static Optional<Decision> withdrawFromRequest(Situation s) {
         Optional<Versioned<FailoverRequest>> pending = ownRequest(s);
         if (pending.isEmpty()) {
             return Optional.empty();

@@ -150,8 +150,11 @@ final class SyncLeader {
             return release;
         }
         // While PostgreSQL rejects the agent, further attempts would only delay a member that can take over.
+        // A request is withdrawn first, or its candidate would be elected again; in pause, no other member would be.
         return (s.postgres().rejectsAgent()
-                        ? Successor.ifSuccessorExists(s, () -> release)
+                        ? Successor.ifSuccessorExists(s, () -> Promotion.withdrawFromRequest(s)
+                                .filter(any -> !s.paused())
+                                .or(() -> release))
                         : Optional.<Decision>empty())
                 .or(() -> s.waitBecause("not promoting until this step succeeds: " + why, RunningTask.SOON));
     }
