@@ -433,9 +433,13 @@ public final class Agent implements AutoCloseable {
         NodeView node = changed ? readNode(budget.forPostgres()) : before;
         boolean noSync = decision.memory().standby().isUnfit()
                 || decision.memory().slots().staysAsynchronous();
+        Tags tags = noSync ? node.tags().withNoSync() : node.tags();
+        // A service manager restarts an agent that refuses to run again and again, which keeps its member key alive.
+        // The tag keeps an election from waiting for this member to start.
+        boolean refusesToRun = exitCode().orElse(0) != 0;
         memberWriter.publish(
                 cluster,
-                noSync ? node.with(node.tags().withNoSync(), node.postgres()) : node,
+                node.with(refusesToRun ? tags.withNoFailover() : tags, node.postgres()),
                 leads(decision, done) ? announcedRole(decision, node) : Optional.empty(),
                 decision.memory().slots().ready(),
                 decision.memory().restart().planned(),

@@ -78,7 +78,8 @@ public record DcsMemory(
                 .map(Versioned::version);
         // A changed /initialize key means that the DCS lost its data, so restart the leaderless timer. Example:
         // the DCS is wiped twice while n1 hangs. n1 never sees that n2 led in between, yet n2 may still accept writes.
-        boolean lostData = initialize.isPresent() && !initialize.equals(registered);
+        // The return of the key counts too, because stopped members with more WAL start PostgreSQL only then.
+        boolean lostData = !initialize.equals(registered);
         Optional<Long> since = lostData ? Optional.empty() : leaderlessSince;
         return new DcsMemory(
                 now,
@@ -146,20 +147,5 @@ public record DcsMemory(
         return idleClaim
                 .filter(known -> known.version().equals(claim.get()))
                 .or(() -> Optional.of(new IdleClaim(claim.get(), s.now().monotonicNanos())));
-    }
-
-    public DcsMemory withLeaderlessSince(long nanos) {
-        return new DcsMemory(
-                seenNanos,
-                unreachable,
-                backNanos,
-                system,
-                initialize,
-                Optional.of(nanos),
-                lastLeader,
-                ledWithoutStatus,
-                idleClaim,
-                seenWithData,
-                highestTimeline);
     }
 }

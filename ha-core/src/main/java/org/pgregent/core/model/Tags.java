@@ -32,6 +32,13 @@ public record Tags(Map<String, Object> all) {
         return NumberKey.SYNC_PRIORITY.in(all);
     }
 
+    public Tags withNoFailover() {
+        Map<String, Object> more = new LinkedHashMap<>(all);
+        more.put(FlagKey.NOFAILOVER.name(), true);
+        more.put(NumberKey.FAILOVER_PRIORITY.name(), 0);
+        return new Tags(more);
+    }
+
     public Tags withNoSync() {
         Map<String, Object> more = new LinkedHashMap<>(all);
         more.put(FlagKey.NOSYNC.name(), true);

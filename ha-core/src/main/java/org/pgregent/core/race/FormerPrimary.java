@@ -142,7 +142,7 @@ public final class FormerPrimary {
         return s.cluster().members().stream()
                 .filter(m ->
                         !m.name().equals(s.me()) && m.hasData() && !m.tags().noFailover())
-                .filter(m -> m.state().equals("starting") || m.state().equals("stopped"))
+                .filter(m -> Set.of("starting", "stopped", "crashed").contains(m.state()))
                 .findFirst()
                 .map(m ->
                         "the DCS has no /status key, and %s is starting and may have more WAL: delaying the election for up to primary_start_timeout; 'regentctl failover' promotes a node at once"

@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
@@ -58,8 +57,7 @@ final class Registration {
         return waitForUpstream.or(() -> s.then(
                 new Action.RecordInitialize(id, Optional.of(claim)),
                 "an empty node is about to bootstrap a new cluster, but this node has data: registering its system ID %s instead"
-                        .formatted(id),
-                resetElectionDelay(s)));
+                        .formatted(id)));
     }
 
     private static boolean belongs(Situation s, SystemId id) {
@@ -92,8 +90,7 @@ final class Registration {
         return (wasPrimary ? forgetFormerCluster(s, id) : waitIfUpstreamRuns(s))
                 .or(() -> s.then(
                         new Action.ClaimInitialize(id.value()),
-                        "the DCS has no initialize key: registering system ID " + id,
-                        resetElectionDelay(s)));
+                        "the DCS has no initialize key: registering system ID " + id));
     }
 
     private static boolean wasPrimary(Situation s) {
@@ -134,14 +131,8 @@ final class Registration {
                 ? s.then(
                         new Action.ForgetFormerCluster(id),
                         "the system ID has changed to %s, as after pg_upgrade: deleting the former cluster's state from the DCS"
-                                .formatted(id),
-                        resetElectionDelay(s))
+                                .formatted(id))
                 : Optional.empty();
-    }
-
-    /** Restarts the election delay, so that members with more WAL have time to write their member keys. */
-    private static Memory resetElectionDelay(Situation s) {
-        return s.memory().with(s.memory().dcs().withLeaderlessSince(s.now().monotonicNanos()));
     }
 
     private static Optional<Decision> exitAsNonMember(Situation s) {

@@ -14,6 +14,7 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.FormerPrimary;
 import org.pgregent.core.race.Objection;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
@@ -71,11 +72,10 @@ final class RequestedElection {
                 && requestAge.compareTo(s.settings().ttl()) > 0;
     }
 
+    /** After the DCS has lost its data, no node may be elected during the first ttl, so that time does not count. */
     private static boolean isLeaderlessForLong(Situation s) {
-        return s.now()
-                        .since(s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos()))
-                        .compareTo(s.settings().ttl())
-                > 0;
+        int ttls = s.cluster().status().isPresent() ? 1 : 2;
+        return FormerPrimary.leaderlessFor(s).compareTo(s.settings().ttl().multipliedBy(ttls)) > 0;
     }
 
     private static Optional<Decision> asCandidate(Situation s, Versioned<FailoverRequest> pending) {

@@ -674,7 +674,7 @@ final class Scenario {
                 memory.has("dcsUnreachable") && !memory.has("back"),
                 ago("back"),
                 memory.has("known") ? Optional.of(new SystemId(ID)) : Optional.empty(),
-                Optional.empty(),
+                initialize().filter(key -> !key.value().isEmpty()).map(Versioned::version),
                 ago("leaderless"),
                 memory.get("lastLeader").map(NodeName::new),
                 false,

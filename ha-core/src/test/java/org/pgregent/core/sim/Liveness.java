@@ -191,8 +191,9 @@ final class Liveness {
         }
         return cluster.nodes().stream()
                 .flatMap(node -> cluster.dcs().member(node.name()).stream())
-                .anyMatch(key ->
-                        key.contains("\"starting\"") || key.contains("\"stopped\"") && !key.contains("uninitialized"));
+                .anyMatch(key -> key.contains("\"starting\"")
+                        || key.contains("\"crashed\"")
+                        || key.contains("\"stopped\"") && !key.contains("uninitialized"));
     }
 
     /**

@@ -151,6 +151,52 @@ class WipedDcsTest {
         assertThat(acknowledged.isPrefixOf(primary.postgres().wal)).isTrue();
     }
 
+    /** The stopped members start only after the cluster is registered again. Regression test for seed 1265005723. */
+    @Test
+    void theWaitForStartingMembersBeginsWhenTheClusterIsRegistered() {
+        SimNode stale = standbys().get(0);
+        stale.crashMachine();
+        runFor(90);
+        crashAllAndWipe();
+        stale.startAgent();
+        runFor(5);
+        stale.process().orElseThrow().freezeUntil(cluster.scheduler().now() + 150 * SECOND);
+        runFor(120);
+        cluster.nodes().stream().filter(node -> node != stale).forEach(node -> {
+            node.postgres().recoveryNanos = 60 * SECOND;
+            node.startAgent();
+        });
+
+        runFor(150);
+
+        assertThat(cluster.primary().orElseThrow()).isNotSameAs(stale);
+    }
+
+    /** The service manager restarts the exiting agent every few seconds. Regression test for seed 1265003850. */
+    @Test
+    void aNodeWithTheDataOfAnotherClusterDoesNotDelayTheElection() {
+        SimNode foreign = standbys().get(0);
+        crashAllAndWipe();
+        foreign.postgres().systemId = Optional.of("7300000000000000099");
+        cluster.nodes().stream().filter(node -> node != foreign).forEach(SimNode::startAgent);
+        runFor(20);
+        foreign.startAgent();
+
+        runFor(50);
+
+        assertThat(cluster.primary()).isPresent();
+    }
+
+    @Test
+    void aFailoverThatIsRequestedBeforeTheRegistrationEndsTheWait() {
+        SimNode stale = staleStandbyAfterAWipe(3600);
+        cluster.failoverRequests().failOverTo(stale);
+
+        runFor(70);
+
+        assertThat(cluster.primary()).contains(stale);
+    }
+
     @Test
     void theWaitForStartingMembersEnds() {
         SimNode stale = staleStandbyAfterAWipe(3600);

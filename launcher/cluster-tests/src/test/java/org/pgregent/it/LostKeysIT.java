@@ -23,6 +23,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
@@ -212,28 +214,58 @@ class LostKeysIT {
         }
     }
 
-    /** The simulator found this case with seed 1257006101. */
-    @Test
-    void aStaleStandbyWaitsForTheFormerPrimaryToStart() throws Exception {
+    /**
+     * The former primary was shut down or has crashed. In the third case, the stale standby has found the DCS empty long
+     * before the former primary returns. The simulator found two of them with seeds 1257006101 and 1265005723.
+     */
+    @ParameterizedTest
+    @ValueSource(strings = {"shut down", "crashed", "late"})
+    void aStaleStandbyWaitsForTheFormerPrimaryToStart(String formerPrimary) throws Exception {
+        int startTimeout = 2 * TTL;
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = ClusterHarness.create("stale", 2, new LocalCluster.Timers(TTL, 1, 3))
                         .withDcs("etcd3", etcd.section())
+                        .withDynamic("primary_start_timeout", startTimeout)
                         .started()) {
             DemoNode primary = harness.leader();
             DemoNode stale = harness.nodesExcept(primary).get(0);
             harness.terminate(stale);
             harness.execute(primary, "CREATE TABLE missed AS SELECT 1");
-            harness.terminate(primary);
+            if (formerPrimary.equals("crashed")) {
+                harness.killAgentAndPostgres(primary);
+            } else {
+                harness.terminate(primary);
+            }
             wipe(etcd);
             Path recovered = primary.directory().resolve("recovered");
             String slowStart = "until test -e %s; do sleep 0.1; done; false".formatted(recovered);
+            // The agent reads the WAL of a crashed primary with pg_waldump before it starts PostgreSQL.
+            Path waldump = createBinDir(primary).resolve("pg_waldump");
+            Files.delete(waldump);
+            Files.writeString(
+                    waldump,
+                    "#!/bin/sh\n%s\nexec %s/pg_waldump \"$@\"\n".formatted(slowStart, TestedPostgres.binDir()));
+            Files.setPosixFilePermissions(waldump, PosixFilePermissions.fromString("rwxr-xr-x"));
             harness.edit(primary, config -> {
-                ClusterHarness.section(config, "postgresql").put("recovery_conf", Map.of("restore_command", slowStart));
+                Map<String, Object> postgresql = ClusterHarness.section(config, "postgresql");
+                postgresql.put("recovery_conf", Map.of("restore_command", slowStart));
+                postgresql.put("bin_dir", waldump.getParent().toString());
                 return config;
             });
 
-            harness.start(primary);
-            harness.start(stale);
+            if (formerPrimary.equals("late")) {
+                harness.start(stale);
+                harness.awaitInLog(stale, "No initialize key in DCS");
+                harness.freezeAgent(stale);
+                TimeUnit.SECONDS.sleep(startTimeout);
+                harness.start(primary);
+                harness.awaitInLog(primary, "registering system ID");
+                TimeUnit.SECONDS.sleep(TTL);
+                harness.thawAgent(stale);
+            } else {
+                harness.start(primary);
+                harness.start(stale);
+            }
             harness.await(
                     "the election", () -> harness.logOf(stale).matches("(?s).*(may have more WAL|promoted self).*"));
             TimeUnit.SECONDS.sleep(TTL);
