@@ -82,6 +82,26 @@ final class FailoverWithoutPrimary {
                         request.description() + ": PostgreSQL does not accept writes: stopping it in immediate mode");
     }
 
+    /**
+     * Deletes a failover request before the leader gives up its key for another reason. Once there is no leader, the
+     * candidate would be promoted even if it lacks synchronous commits.
+     */
+    static Optional<Decision> cancelUnchecked(Situation s) {
+        if (!s.iLead() || s.sync().isEmpty() || !Handover.isFailover(s) || s.isRequestedCandidate()) {
+            return Optional.empty();
+        }
+        // An agent shutdown begins to stop PostgreSQL first, in case the DCS refuses this write.
+        boolean leaves = s.node().shutdownRequested()
+                ? !s.paused() && (s.postgres().isStopped() || s.node().isRunning(TaskKind.STOP))
+                : s.paused() && s.postgres().isStopped() && !s.busy() && !isStoppedForThisRequest(s);
+        return leaves
+                ? s.then(
+                        new Action.ClearFailover(s.request().orElseThrow().version()),
+                        "manual failover: canceled, because %s and the candidate may lack synchronous commits; repeat the request if no other member becomes the leader"
+                                .formatted(s.paused() ? "PostgreSQL is down" : "the leader's agent is shutting down"))
+                : Optional.empty();
+    }
+
     /** Returns whether {@link Handover} has begun to stop PostgreSQL for this request, and so will also answer it. */
     private static boolean isStoppedForThisRequest(Situation s) {
         return s.memory()

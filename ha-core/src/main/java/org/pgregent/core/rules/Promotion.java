@@ -55,7 +55,9 @@ final class Promotion {
                     s.lettingOthersRace().withoutFailure(TaskKind.PROMOTE));
         }
         if (s.memory().failure(TaskKind.PRE_PROMOTE).isPresent()) {
-            return cancelAfterPrePromote(s);
+            String why = "Promotion cancelled because the pre-promote script failed";
+            return undoRequest(s, why)
+                    .or(() -> s.then(new Action.ReleaseLeadership(Optional.empty()), why, s.lettingOthersRace()));
         }
         Optional<Decision> recheck = ElectionRecheck.releaseUnlessStillWinner(s);
         if (recheck.isPresent()) {
@@ -147,26 +149,21 @@ final class Promotion {
                                 + s.lastFailure(TaskKind.PROMOTE));
     }
 
-    /** Handles a failed pre_promote: reverses or cancels a pending request, otherwise releases the leader key. */
-    private static Optional<Decision> cancelAfterPrePromote(Situation s) {
-        String why = "Promotion cancelled because the pre-promote script failed";
-        Optional<Versioned<FailoverRequest>> pending = ownRequest(s);
-        if (pending.isPresent()) {
-            FailoverRequest request = pending.get().value();
-            boolean switchBack = request.isSwitchover() && !request.isFrom(s.me()) && !s.paused();
-            Action next = switchBack
-                    ? new Action.RewriteFailover(
-                            new FailoverRequest(Optional.of(s.me().value()), request.leader(), Optional.empty()),
-                            pending.get().version())
-                    : new Action.ClearFailover(pending.get().version());
-            return s.then(
-                    next,
-                    why
-                            + (switchBack
-                                    ? ": switching back to the former leader"
-                                    : ": canceling the " + request.description()));
-        }
-        return s.then(new Action.ReleaseLeadership(Optional.empty()), why, s.lettingOthersRace());
+    /** Reverses the switchover or cancels the failover that made this node the leader, because it cannot be promoted. */
+    static Optional<Decision> undoRequest(Situation s, String why) {
+        return ownRequest(s).flatMap(pending -> {
+            FailoverRequest request = pending.value();
+            return request.isSwitchover() && !request.isFrom(s.me()) && !s.paused()
+                    ? s.then(
+                            new Action.RewriteFailover(
+                                    new FailoverRequest(
+                                            Optional.of(s.me().value()), request.leader(), Optional.empty()),
+                                    pending.version()),
+                            why + ": switching back to the former leader")
+                    : s.then(
+                            new Action.ClearFailover(pending.version()),
+                            why + ": canceling the " + request.description());
+        });
     }
 
     private static Optional<Versioned<FailoverRequest>> ownRequest(Situation s) {

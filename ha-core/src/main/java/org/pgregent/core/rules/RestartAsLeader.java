@@ -54,6 +54,14 @@ final class RestartAsLeader {
         if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s) && !Following.hasDiverged(s))) {
             return startAgain(s);
         }
+        Supplier<Optional<Decision>> release = () -> s.then(
+                new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
+                failed.map(kind -> describeStepDown(s, kind)).orElse("Primary crashed. Failing over."),
+                giveUp(s));
+        // An elected standby needs no successor: a stopped former primary becomes a candidate only after the release.
+        if (s.memory().failure(TaskKind.START_REPLICA).isPresent() && !wasPrimary(s) && !s.inStandbyCluster()) {
+            return release.get();
+        }
         // If HA cycles are slow, every answer is stale when it is read. Querying again must not prevent the next start.
         if (Race.checkForSuccessor(s) instanceof Verdict.QueryMembers
                 && !s.node()
@@ -68,13 +76,7 @@ final class RestartAsLeader {
                 return start;
             }
         }
-        return Successor.ifSuccessorExists(
-                        s,
-                        () -> s.then(
-                                new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
-                                failed.map(kind -> describeStepDown(s, kind)).orElse("Primary crashed. Failing over."),
-                                giveUp(s)))
-                .or(() -> startAgain(s));
+        return Successor.ifSuccessorExists(s, release).or(() -> startAgain(s));
     }
 
     /**

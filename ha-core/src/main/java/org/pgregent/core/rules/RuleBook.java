@@ -75,6 +75,9 @@ public final class RuleBook {
                     "Agent shutdown, and the last step of a switchover",
                     always -> true,
                     rule(
+                            "synchronous mode: a leader that leaves without checking the candidate cancels a failover request",
+                            FailoverWithoutPrimary::cancelUnchecked),
+                    rule(
                             "the agent is shutting down: stop PostgreSQL, then release the leader key",
                             Shutdown::requested),
                     rule("the leader key is released once another member has all WAL", Handover::afterShutdown)),

@@ -146,11 +146,12 @@ final class SyncLeader {
                 new Action.ReleaseLeadership(Optional.empty()),
                 "released the leader key: " + why,
                 s.lettingOthersRace().withoutFailure(failed));
+        // A request is undone first, or its candidate would be elected again; in pause, no other member would be.
         if (s.memory().failure(failed).orElseThrow().times() >= 3) {
-            return release;
+            return Promotion.undoRequest(s, why).filter(any -> !s.paused()).or(() -> release);
         }
-        // While PostgreSQL rejects the agent, further attempts would only delay a member that can take over.
-        // A request is withdrawn first, or its candidate would be elected again; in pause, no other member would be.
+        // While PostgreSQL rejects the agent, further attempts would only delay a member that can take over. The former
+        // leader is no better choice than the others, because it has the same passwords.
         return (s.postgres().rejectsAgent()
                         ? Successor.ifSuccessorExists(s, () -> Promotion.withdrawFromRequest(s)
                                 .filter(any -> !s.paused())

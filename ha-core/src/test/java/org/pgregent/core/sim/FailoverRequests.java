@@ -247,6 +247,8 @@ final class FailoverRequests {
      * A write that the DCS has delayed may have been sent, at {@code sentAt}, before the shutdown began.
      */
     void released(SimNode old, long sentAt) {
+        old.agent().flatMap(SimAgent::leavesDuringFailoverTo).ifPresent(candidate -> cluster.syncGuarantee()
+                .releasedFor(cluster.node(candidate)));
         boolean shuttingDown = old.shutsDownWithSuccessor(sentAt);
         boolean wrote = WRITERS.contains(old.postgres().control);
         // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a

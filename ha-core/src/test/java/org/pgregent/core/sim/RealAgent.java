@@ -13,6 +13,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.Failsafe;
 
 /** Runs the production {@link Agent} on a simulated node. */
@@ -73,18 +74,38 @@ class RealAgent implements SimAgent {
     }
 
     @Override
+    public Optional<String> leavesDuringFailoverTo() {
+        return agent.statusBoard()
+                .last()
+                .filter(cycle ->
+                        cycle.node().shutdownRequested() || cycle.settings().paused())
+                .filter(cycle -> handsOver() || cycle.decision().action() instanceof Action.ReleaseLeadership)
+                .map(RealAgent::situation)
+                .filter(s -> s.iLead()
+                        && s.sync().isPresent()
+                        && s.postgres().control().filter(Control::wasPrimary).isPresent())
+                .flatMap(Situation::dueRequest)
+                .filter(request -> !request.value().isSwitchover())
+                .flatMap(request -> request.value().candidate());
+    }
+
+    @Override
     public Optional<Action> voluntaryAction() {
         return agent.statusBoard().last().filter(RealAgent::isVoluntary).map(cycle -> cycle.decision()
                 .action());
     }
 
-    private static boolean isVoluntary(StatusBoard.Cycle cycle) {
-        Situation s = new Situation(
+    private static Situation situation(StatusBoard.Cycle cycle) {
+        return new Situation(
                 cycle.cluster(),
                 cycle.node(),
                 cycle.settings(),
                 new Now(cycle.atNanos(), cycle.wall(), 0),
                 cycle.decision().memory());
+    }
+
+    private static boolean isVoluntary(StatusBoard.Cycle cycle) {
+        Situation s = situation(cycle);
         boolean requested = s.node().shutdownRequested()
                 || s.request().isPresent()
                 || s.memory().handover().progress().isPresent()

@@ -95,6 +95,15 @@ final class SyncGuarantee {
         }
     }
 
+    /** A failover may lose commits only if no leader could check its candidate. */
+    void releasedFor(SimNode candidate) {
+        promised.filter(last -> lacks(candidate, last))
+                .ifPresent(last -> cluster.violated(
+                        Invariant.SYNC_KEPT,
+                        "the leader key was released during a failover to %s, which lacks the commit at %s"
+                                .formatted(candidate.name(), last)));
+    }
+
     void forget() {
         key = Optional.empty();
         promised = Optional.empty();

@@ -5,6 +5,7 @@ import static org.pgregent.it.ClusterHarness.run;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.sql.Connection;
 import java.sql.Statement;
@@ -360,11 +361,7 @@ class HandoverBadDaysIT {
             DemoNode primary = startWritersAndGetPrimary(harness);
             SyncSteps.awaitVoters(harness, "/sync", 1);
             DemoNode behind = SyncSteps.awaitVoters(harness, "/async", 1).get(0);
-            SwitchoverIT.request(primary, "PATCH", "/config", "{\"pause\": true}");
-            for (DemoNode node : harness.nodes()) {
-                harness.await(
-                        "pause mode", () -> harness.getJson(node, "/patroni").containsKey("pause"));
-            }
+            pause(harness);
             SyncSteps.holdBackWal(harness, primary, behind);
             SyncSteps.awaitWrites(harness);
             // The shutdown checkpoint does not begin until this process has exited.
@@ -373,6 +370,99 @@ class HandoverBadDaysIT {
             assertThat(failOver(harness, primary, behind)).startsWith("503").contains("did not shut down cleanly");
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
         }
+    }
+
+    private static void pause(ClusterHarness harness) throws Exception {
+        SyncSteps.patch(harness, "{\"pause\": true}");
+        for (DemoNode node : harness.nodes()) {
+            harness.await("pause mode", () -> harness.getJson(node, "/patroni").containsKey("pause"));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"agent shutdown", "crash in pause"})
+    void aFailoverToAStandbyThatFellBehindIsCanceledIfTheLeaderLeaves(String event) throws Exception {
+        try (ClusterHarness harness = SyncSteps.inMode(
+                        ClusterHarness.create("leader-leaves", 3, ClusterHarness.LONG_TTL), "on")
+                .started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode synchronous = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
+            DemoNode behind = SyncSteps.awaitVoters(harness, "/async", 1).get(0);
+            boolean paused = event.equals("crash in pause");
+            if (paused) {
+                pause(harness);
+            }
+            long checkpointer = pidOf(harness, primary, "checkpointer");
+            ClusterHarness.signal("STOP", checkpointer);
+            FutureTask<String> response = new FutureTask<>(() -> failOver(harness, synchronous, behind));
+            new Thread(response).start();
+            harness.awaitInLog(primary, "manual failover: running a checkpoint");
+            String sender = " FROM pg_stat_replication WHERE application_name = '" + behind.name() + "'";
+            harness.execute(
+                    primary, "ALTER ROLE " + harness.awaitValue(primary, "SELECT usename" + sender) + " NOLOGIN");
+            harness.execute(primary, "SELECT pg_terminate_backend(pid)" + sender);
+            SyncSteps.awaitWrites(harness);
+
+            if (paused) {
+                ClusterHarness.signal("KILL", checkpointer);
+                harness.killPostgres(primary);
+            } else {
+                harness.signalAgent(primary, "TERM");
+                harness.awaitInLog(primary, "agent shutdown: ");
+                ClusterHarness.signal("CONT", checkpointer);
+            }
+            if (response.get().startsWith("503") && paused) {
+                SwitchoverIT.request(synchronous, "PATCH", "/config", "{\"pause\": false}");
+            }
+
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isNotEqualTo(behind);
+        }
+    }
+
+    /** PostgreSQL ignores every reload while postgresql.auto.conf has a syntax error. */
+    @Test
+    void aSwitchoverInStrictModeIsReversedIfTheCandidateCannotReload() throws Exception {
+        try (ClusterHarness harness =
+                SyncSteps.inMode(pair("cannot-reload"), "strict").started()) {
+            DemoNode primary = startWritersAndGetPrimary(harness);
+            DemoNode standby = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
+            breakAutoConf(standby);
+
+            switchOver(primary, standby);
+            harness.awaitInLog(standby, "released the leader key: setting synchronous_standby_names");
+
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+        }
+    }
+
+    @Test
+    void theFormerPrimaryTakesOverIfTheElectedStandbyCrashesAndDoesNotStart() throws Exception {
+        try (ClusterHarness harness = pair("elected-crashes")) {
+            for (DemoNode node : harness.nodes()) {
+                String script = "sh -c 'while test -e %s; do sleep 0.1; done'"
+                        .formatted(node.directory().resolve("hold"));
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "postgresql").put("pre_promote", script);
+                    return config;
+                });
+            }
+            DemoNode primary = startWritersAndGetPrimary(harness.started());
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            Path hold = Files.createFile(standby.directory().resolve("hold"));
+            new Thread(new FutureTask<>(() -> switchOver(primary, standby))).start();
+            harness.awaitInLog(standby, "running the pre_promote script");
+
+            breakAutoConf(standby);
+            harness.killPostgres(standby);
+            Files.delete(hold);
+
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+        }
+    }
+
+    private static void breakAutoConf(DemoNode node) throws Exception {
+        Files.writeString(
+                node.dataDir().resolve("postgresql.auto.conf"), "a syntax error\n", StandardOpenOption.APPEND);
     }
 
     @Test
