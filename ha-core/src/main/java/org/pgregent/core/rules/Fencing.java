@@ -122,10 +122,11 @@ final class Fencing {
                             "released leader key voluntarily due to the system ID mismatch")
                     : s.waitBecause("system ID has changed while in paused mode: " + ids);
         }
-        if (!s.postgres().isStopped()) {
-            return s.node().isRunning(TaskKind.STOP)
-                    ? Optional.empty()
-                    : s.start(new Action.StopPostgres(false), "stopping: system ID mismatch: " + ids);
+        if (s.node().isRunning(TaskKind.STOP)) {
+            return Optional.empty();
+        }
+        if (!s.postgres().isStopped() || s.node().mayBeWritable()) {
+            return s.start(new Action.StopPostgres(false), "stopping: system ID mismatch: " + ids);
         }
         if (s.iLead()) {
             return s.then(

@@ -147,13 +147,15 @@ final class Shutdown {
     }
 
     private static Optional<Decision> stopNow(Situation s, int failed) {
-        Memory next = s.iLead() && s.postgres().isPrimary()
+        boolean written = s.postgres().control().map(Control::cleanlyShutDown).orElse(false);
+        // A shutdown checkpoint that precedes the first stop belongs to a server that is starting again. A restart may
+        // also get that far before it is canceled.
+        Memory next = s.iLead() && s.postgres().isPrimary() && !s.node().isRunning(TaskKind.RESTART_PRIMARY)
                 ? s.memory()
                         .withoutFailure(TaskKind.START_PRIMARY)
                         .with(s.memory().handover().at(Successor.phase(s, Phase.STOP, Optional.empty())))
-                : s.memory();
+                : written && failed == 0 ? Handover.abandon(s) : s.memory();
         // The last stop attempt uses immediate mode if the shutdown checkpoint is written, as no WAL is then lost.
-        boolean written = s.postgres().control().map(Control::cleanlyShutDown).orElse(false);
         return s.start(
                 new Action.StopPostgres(failed == STOPS_MAX - 1 && written),
                 "agent shutdown: stopping PostgreSQL" + s.lastFailure(TaskKind.STOP),

@@ -13,6 +13,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
@@ -130,8 +131,16 @@ final class Successor {
                 s.postgres().wal().written().or(() -> before.flatMap(HandoverMemory.Progress::position)));
     }
 
-    /** Returns pg_control once it shows the requested clean shutdown, after which no more WAL is written. */
+    /**
+     * Returns pg_control once it shows the requested clean shutdown, after which no more WAL is written. A server that
+     * is starting still shows its previous shutdown, so only the stop of a running primary need not have finished.
+     */
     static Optional<Control> cleanShutdown(Situation s, Optional<HandoverMemory.Progress> stop) {
+        boolean stopsPrimary =
+                s.isHandingOver(HandoverMemory.Phase.STOP) || s.isHandingOver(HandoverMemory.Phase.CONFIRM);
+        if (s.node().isRunning(TaskKind.STOP) && !stopsPrimary) {
+            return Optional.empty();
+        }
         return s.postgres().control().filter(c -> c.state().equals("shut down")).filter(c -> stop.flatMap(
                         HandoverMemory.Progress::position)
                 .map(before -> !before.isAfter(c.checkpoint()))

@@ -438,14 +438,7 @@ class HandoverBadDaysIT {
     @Test
     void theFormerPrimaryTakesOverIfTheElectedStandbyCrashesAndDoesNotStart() throws Exception {
         try (ClusterHarness harness = pair("elected-crashes")) {
-            for (DemoNode node : harness.nodes()) {
-                String script = "sh -c 'while test -e %s; do sleep 0.1; done'"
-                        .formatted(node.directory().resolve("hold"));
-                harness.edit(node, config -> {
-                    ClusterHarness.section(config, "postgresql").put("pre_promote", script);
-                    return config;
-                });
-            }
+            addHoldingScript(harness, "pre_promote");
             DemoNode primary = startWritersAndGetPrimary(harness.started());
             DemoNode standby = harness.nodesExcept(primary).get(0);
             Path hold = Files.createFile(standby.directory().resolve("hold"));
@@ -457,6 +450,51 @@ class HandoverBadDaysIT {
             Files.delete(hold);
 
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
+        }
+    }
+
+    /** Until its startup process has finished, pg_control shows the previous shutdown. Seed 1266002867 found this. */
+    @Test
+    void anAgentThatIsShutDownWhileThePrimaryStartsKeepsItsKeyUntilPostgresHasStopped() throws Exception {
+        try (ClusterHarness harness =
+                SyncSteps.inMode(ClusterHarness.create("term-in-start", 3, ClusterHarness.LONG_TTL), "on")) {
+            addHoldingScript(harness, "before_stop");
+            DemoNode primary = startWritersAndGetPrimary(harness.started());
+            SyncSteps.awaitVoters(harness, "/sync", 1);
+            long postmaster = harness.postmasterPid(primary).orElseThrow();
+            harness.freezeAgent(primary);
+            ClusterHarness.signal("INT", postmaster);
+            harness.await("the postmaster to exit", () -> ClusterHarness.isDead(postmaster));
+            Path origins = primary.dataDir().resolve("pg_logical/replorigin_checkpoint");
+            byte[] content = Files.readAllBytes(origins);
+            replaceWithPipe(origins);
+            harness.thawAgent(primary);
+            harness.await("a new postmaster", () -> harness.isPostgresAlive(primary));
+
+            Path hold = Files.createFile(primary.directory().resolve("hold"));
+            harness.signalAgent(primary, "TERM");
+            harness.awaitInLog(primary, "agent shutdown: PostgreSQL is stopping");
+            Files.write(origins, content);
+            harness.await("the primary to accept writes", () -> harness.isInRecovery(primary)
+                    .equals(Optional.of(false)));
+
+            assertThat(harness.logOf(primary)).doesNotContain("Leader key released");
+            harness.awaitWritesOn(primary, System.nanoTime());
+            Files.delete(hold);
+            DemoNode next = harness.awaitLeaderOtherThan(primary);
+            assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(next);
+        }
+    }
+
+    /** Configures a script that does not exit while the node's directory contains the file "hold". */
+    private static void addHoldingScript(ClusterHarness harness, String name) throws Exception {
+        for (DemoNode node : harness.nodes()) {
+            String script = "sh -c 'while test -e %s; do sleep 0.1; done'"
+                    .formatted(node.directory().resolve("hold"));
+            harness.edit(node, config -> {
+                ClusterHarness.section(config, "postgresql").put(name, script);
+                return config;
+            });
         }
     }
 
