@@ -87,7 +87,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
      *
      * <p>There are four exceptions. In maintenance mode a primary deliberately keeps running without a lease. Before
      * the first leader there is no lease. For one ttl after the DCS lost its data or an operator deleted the leader
-     * key, the primary may reacquire the key if no other node holds it. In failsafe mode the acceptances of all members
+     * key, the primary may reacquire the key if no other node holds it; one renewal can extend that time. In failsafe mode the acceptances of all members
      * in the /failsafe key replace the lease.
      */
     private static Optional<String> writableWithoutLease(SimCluster cluster) {
@@ -108,7 +108,8 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
                     && !cluster.ledger().isExcused(node)
                     && !cluster.failsafe().allAccepted(node)
                     && !cluster.faults().mistakes().lostLeaderKeyRecently(node)
-                    && !(cluster.faults().leaderKeyLostRecently()
+                    && !((cluster.faults().leaderKeyLostRecently()
+                                    || cluster.faults().mistakes().mayHaveRenewedUnaware(node))
                             && cluster.dcs().holder().isEmpty())) {
                 return Optional.of(node.name() + " accepts writes, the leader key is held by "
                         + cluster.dcs().holder().map(SimDcsServer.Holder::node).orElse("nobody"));

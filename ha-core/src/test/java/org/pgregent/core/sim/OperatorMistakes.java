@@ -42,6 +42,17 @@ final class OperatorMistakes {
                         < cluster.operator().longestTtl().toNanos();
     }
 
+    /**
+     * Returns whether this node may still rely on one renewal that it made before it could read that its leader key is
+     * gone. The other nodes then wait for its member key, which is attached to the same lease.
+     */
+    boolean mayHaveRenewedUnaware(SimNode node) {
+        return leaderKeyLostAt.containsKey(node.name())
+                && cluster.scheduler().now() - leaderKeyLostAt.get(node.name())
+                        < 2 * cluster.operator().longestTtl().toNanos()
+                && cluster.dcs().member(node.name()).isPresent();
+    }
+
     private void recordLeaderKeyLoss() {
         cluster.liveness().disturbed();
         cluster.dcs()
