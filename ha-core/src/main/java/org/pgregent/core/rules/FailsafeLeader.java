@@ -13,9 +13,11 @@ import org.pgregent.core.decide.FailsafeMemory;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.race.Race;
 
 /** Failsafe mode on the primary: maintains the /failsafe key, and calls the listed members during a DCS outage. */
 final class FailsafeLeader {
@@ -37,7 +39,8 @@ final class FailsafeLeader {
                 .map(at ->
                         s.now().since(at).compareTo(s.settings().retryTimeout().plus(SOON)) < 0)
                 .orElse(false);
-        if (!s.iLead() || !s.isInLeadersRole() || key.version().isEmpty() || !byLease || justTried) {
+        boolean mayWrite = s.isInLeadersRole() || restartsWithUnlistedMember(s);
+        if (!s.iLead() || !mayWrite || key.version().isEmpty() || !byLease || justTried) {
             return Optional.empty();
         }
         Optional<String> version = s.cluster().failsafe().map(Versioned::version);
@@ -64,6 +67,16 @@ final class FailsafeLeader {
                         writing(s, wanted));
     }
 
+    /** A member that joins while the primary is down must be listed too, or it could not take over. */
+    private static boolean restartsWithUnlistedMember(Situation s) {
+        return s.settings().failsafeMode()
+                && s.cluster().failsafe().isPresent()
+                && s.postgres().control().filter(Control::wasPrimary).isPresent()
+                && !s.postgres().standbySignal()
+                && Race.others(s).stream()
+                        .anyMatch(name -> !s.cluster().failsafeMap().names(name));
+    }
+
     private static Memory writing(Situation s, FailsafeMap map) {
         return remember(
                 s, s.failsafe().with(s.failsafe().key().writing(map, s.now().monotonicNanos())));
@@ -78,9 +91,11 @@ final class FailsafeLeader {
                 .map(back -> s.now().since(back).compareTo(oneCycle) < 0)
                 .orElse(false);
         SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
-        // Also keep all members in /failsafe while a delayed write could still add one of them to /sync.
-        boolean keepAll =
-                dcsJustRecovered || s.sync().isPresent() && !s.memory().sync().isSettled(s);
+        // Also keep all members in /failsafe while the primary is down, because any of them may have to take over, and
+        // while a delayed write could still add one of them to /sync.
+        boolean keepAll = dcsJustRecovered
+                || !s.isInLeadersRole()
+                || s.sync().isPresent() && !s.memory().sync().isSettled(s);
         Set<String> inSync = membersOfSync(s);
         urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
         s.cluster().members().forEach(m -> m.apiUrl()

@@ -11,11 +11,13 @@ import java.sql.Connection;
 import java.sql.Statement;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -483,6 +485,30 @@ class HandoverBadDaysIT {
             Files.delete(hold);
             DemoNode next = harness.awaitLeaderOtherThan(primary);
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(next);
+        }
+    }
+
+    /** Only a member in the /failsafe key may be promoted. Seed 1267003667 found this. */
+    @Test
+    void inFailsafeModeAStandbyThatReturnsDuringCrashRecoveryTakesOver() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("unlisted", 2, new LocalCluster.Timers(20, 1, 3))
+                        .withDcs("etcd3", etcd.section())
+                        .withDynamic("failsafe_mode", true)
+                        .withDynamic("primary_start_timeout", 10)
+                        .withDynamic("maximum_lag_on_failover", 1 << 30)
+                        .started()) {
+            DemoNode primary = harness.leader();
+            DemoNode standby = harness.nodesExcept(primary).get(0);
+            harness.terminate(standby);
+            harness.await(
+                    "the standby to leave the /failsafe key",
+                    () -> harness.getJson(primary, "/failsafe").keySet().equals(Set.of(primary.name())));
+            crashIntoEndlessRecovery(harness, primary);
+
+            harness.start(standby);
+
+            assertThat(harness.awaitLeaderOtherThan(primary)).isEqualTo(standby);
         }
     }
 
