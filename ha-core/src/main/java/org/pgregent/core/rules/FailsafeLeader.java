@@ -67,7 +67,7 @@ final class FailsafeLeader {
                         writing(s, wanted));
     }
 
-    /** A member that joins while the primary is down must be listed too, or it could not take over. */
+    /** A member that joins during a long crash recovery must be listed too, or it could not take over. */
     private static boolean restartsWithUnlistedMember(Situation s) {
         return s.settings().failsafeMode()
                 && s.cluster().failsafe().isPresent()
