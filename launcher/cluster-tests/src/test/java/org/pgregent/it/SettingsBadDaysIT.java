@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -108,6 +109,18 @@ class SettingsBadDaysIT extends SharedCluster {
         SyncSteps.assertNoRowIsLost(harness);
         awaitHealthy();
         setParameter("shared_preload_libraries", null);
+    }
+
+    @Test
+    void aPreloadedLibraryIsMissingAndTheServerLogsHaveMillionsOfLines() throws Exception {
+        for (DemoNode node : harness.nodes()) {
+            Files.writeString(
+                    node.stateDir().resolve("postmaster.log"),
+                    "\t(1,2),\n".repeat(2_000_000),
+                    StandardOpenOption.APPEND);
+        }
+
+        aPreloadedLibraryIsMissingAndBothServersCrash();
     }
 
     @Test

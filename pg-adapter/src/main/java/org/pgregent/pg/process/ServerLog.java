@@ -1,6 +1,7 @@
 package org.pgregent.pg.process;
 
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -21,6 +22,8 @@ public final class ServerLog {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServerLog.class);
     private static final long LIMIT_BYTES = 16 << 20;
+    /** The lines of a whole log may not fit into the agent's heap. */
+    private static final int TAIL_BYTES = 1 << 20;
 
     private static final Pattern AFTERMATH = Pattern.compile(
             ":  (the database system is |terminating any other active|(shutting down|aborting startup) due to startup process)");
@@ -86,8 +89,10 @@ public final class ServerLog {
 
     /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
     public String tail() {
-        try {
-            List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1).stream()
+        try (InputStream log = Files.newInputStream(file)) {
+            log.skipNBytes(Math.max(0, Files.size(file) - TAIL_BYTES));
+            List<String> lines = new String(log.readNBytes(TAIL_BYTES), StandardCharsets.ISO_8859_1)
+                    .lines()
                     .filter(AFTERMATH.asPredicate().negate())
                     .toList();
             List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
