@@ -44,7 +44,7 @@ final class ExitWatcher implements AutoCloseable {
                             postmaster.parent() == ProcessHandle.current().pid())
                     .map(ProcessHandle::onExit)
                     .orElse(CompletableFuture.completedFuture(null));
-            childExit.thenRun(this::wakeUp);
+            childExit.whenComplete((exited, failure) -> wakeUp());
             notifyAll();
         }
     }
