@@ -15,6 +15,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -127,6 +128,36 @@ class AllDcsClientsIT {
                 .filteredOn(line -> line.contains("rules.Successor$$Lambda"))
                 .isNotEmpty()
                 .allMatch(line -> line.contains("shared objects file"));
+    }
+
+    /** A script stands in for the previous Java. The JVM refuses the archive of any other build, as it does this one. */
+    @Test
+    void theClassDataArchiveIsRecreatedAfterAnUpdateOfJava() throws Exception {
+        Path bin = Files.createDirectories(directory.resolve("program/bin"));
+        Path regent = Files.copy(BuildArtifacts.command("regent"), bin.resolve("regent"));
+        Files.copy(JAR, bin.resolveSibling("pgregent.jar"));
+        Path previousJava = Files.writeString(
+                bin.resolve("java"), """
+                #!/bin/sh
+                for flag; do
+                    case $flag in
+                        -version) echo 'openjdk version "%d.0.0"' ;;
+                        -XX:ArchiveClassesAtExit=*) echo previous >"${flag#*=}" ;;
+                    esac
+                done
+                """.formatted(Runtime.version().feature()));
+        Files.setPosixFilePermissions(previousJava, Files.getPosixFilePermissions(regent));
+
+        for (String javaHome : List.of(bin.getParent().toString(), System.getProperty("java.home"))) {
+            SetupProcess.start(directory, List.of(regent.toString(), "--version"), Map.of("JAVA_HOME", javaHome), "")
+                    .succeeds();
+        }
+
+        try (Stream<Path> files = Files.list(bin.getParent())) {
+            assertThat(files.filter(file -> file.toString().endsWith(".jsa")))
+                    .singleElement()
+                    .satisfies(archive -> assertThat(Files.size(archive)).isGreaterThan(1 << 20));
+        }
     }
 
     private static Optional<Path> java25() throws IOException {

@@ -135,9 +135,9 @@ public final class Jvm {
         return command;
     }
 
-    /** Returns the path of the class data sharing archive. Each Java version needs its own archive. */
+    /** Returns the path of the class data sharing archive. Even a minor update of Java needs a new archive. */
     static Path archiveOf(String classPath) {
-        return Path.of(classPath.split(":")[0] + "." + Runtime.version().feature() + ".jsa");
+        return Path.of(classPath.split(":")[0] + "." + System.getProperty("java.version") + ".jsa");
     }
 
     public static Path java() {
