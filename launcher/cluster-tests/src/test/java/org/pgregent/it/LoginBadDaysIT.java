@@ -279,9 +279,15 @@ class LoginBadDaysIT {
             start(harness, "off");
             DemoNode first = harness.leader();
             harness.freezePostgres(first);
-            DemoNode second = harness.awaitLeaderOtherThan(first);
-            harness.awaitWritesOn(second, System.nanoTime());
-            harness.assertNoSplitBrain(first, second);
+
+            harness.awaitInLog(first, "PostgreSQL has not responded");
+            harness.awaitInLog(first, "Leader key released");
+            DemoNode next = SyncSteps.awaitWrites(harness);
+            harness.awaitInLog(next, "PostgreSQL has been promoted");
+            // If the former primary is back as a standby before the promotion, it may win, because it has the most WAL.
+            if (!next.equals(first)) {
+                harness.assertNoSplitBrain(first, next);
+            }
         }
     }
 }
