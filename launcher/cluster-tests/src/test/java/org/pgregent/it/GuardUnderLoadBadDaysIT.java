@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.model.SafeTimes;
+import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 import org.pgregent.pg.process.BootClock;
@@ -82,6 +83,9 @@ class GuardUnderLoadBadDaysIT {
                     clients.submit(() -> commitUntilRefused(oldest)), clients.submit(() -> commitUntilRefused(newest)));
 
             harness.freezeAgent(node);
+            // Until all its threads have stopped, the agent could read the guard's answer to this test.
+            Process agent = harness.cluster().agent(node).orElseThrow();
+            ServerProcess.awaitStopped(agent.pid());
             long deadline = deadlineOfTheGuard(node);
             busy.forEach(session -> clients.execute(() -> burnCpu(session)));
             if (fastShutdown) {
