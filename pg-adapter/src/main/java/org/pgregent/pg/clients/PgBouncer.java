@@ -23,6 +23,8 @@ import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
+import org.postgresql.util.PSQLException;
+import org.postgresql.util.ServerErrorMessage;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -251,7 +253,7 @@ final class PgBouncer implements AutoCloseable {
             report(Optional.empty(), true);
             console.setNetworkTimeout(Runnable::run, 0);
             // PAUSE returns when the transactions have finished, but at once if another agent was first.
-            if (!execute(statement, "PAUSE", "already suspended/paused")) {
+            if (!setPaused(statement, true)) {
                 while (hasServers(statement, "sv_active")) {
                     Thread.sleep(POLL_MILLIS);
                 }
@@ -295,7 +297,7 @@ final class PgBouncer implements AutoCloseable {
                 needsReload = false;
             }
         } finally {
-            if (execute(statement, "RESUME", "not paused")) {
+            if (setPaused(statement, false)) {
                 LOG.info("Resumed pooler {}", config.console());
             }
             report(Optional.empty(), false);
@@ -314,17 +316,40 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
-    /** Returns false if the pooler answers with the given error, which means that it is in the wanted state already. */
-    private static boolean execute(Statement statement, String command, String needless) throws SQLException {
+    /** Runs PAUSE or RESUME. Returns false if the pooler was in that state already, which it reports as an error. */
+    private static boolean setPaused(Statement statement, boolean paused) throws SQLException {
         try {
-            statement.execute(command);
+            statement.execute(paused ? "PAUSE" : "RESUME");
             return true;
-        } catch (SQLException e) {
-            if (!String.valueOf(e.getMessage()).contains(needless)) {
-                throw e;
+        } catch (SQLException refusal) {
+            if (!isRefusedCommand(refusal) || !isInState(statement, paused, refusal)) {
+                throw refusal;
             }
             return false;
         }
+    }
+
+    private static boolean isInState(Statement statement, boolean paused, SQLException refusal) throws SQLException {
+        try (ResultSet row = statement.executeQuery("SHOW STATE")) {
+            boolean active = false;
+            while (row.next()) {
+                active |= row.getString("key").equals("active")
+                        && row.getString("value").equals("yes");
+            }
+            return active != paused;
+        } catch (SQLException e) {
+            if (!isRefusedCommand(e)) {
+                throw e;
+            }
+            // Before 1.19, PgBouncer cannot show its state. The messages of those versions no longer change.
+            return String.valueOf(refusal.getMessage()).contains(paused ? "already suspended/paused" : "not paused");
+        }
+    }
+
+    /** Whether the pooler has answered a command with an error. A refused login is FATAL instead. */
+    private static boolean isRefusedCommand(SQLException e) {
+        ServerErrorMessage message = e instanceof PSQLException error ? error.getServerErrorMessage() : null;
+        return message != null && "ERROR".equals(message.getSeverity());
     }
 
     /**
@@ -443,7 +468,7 @@ final class PgBouncer implements AutoCloseable {
                 if (reload) {
                     statement.execute("RELOAD");
                 }
-                execute(statement, "RESUME", "not paused");
+                setPaused(statement, false);
             }
         }
     }
@@ -466,7 +491,7 @@ final class PgBouncer implements AutoCloseable {
                 .formatted(
                         config.console(),
                         Connections.oneLine(e),
-                        e.getCause() instanceof IOException
+                        e.getCause() instanceof IOException || isRefusedCommand(e)
                                 ? ""
                                 : ". Check the password in regent.poolers, and admin_users in pgbouncer.ini");
     }
