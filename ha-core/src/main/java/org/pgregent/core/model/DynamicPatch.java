@@ -13,6 +13,8 @@ public final class DynamicPatch {
     /**
      * Returns a patched copy. Mappings are merged, null removes a key, and other values are replaced. A mere change of
      * notation, such as {@code "1"} for {@code 1}, is ignored, so that {@code equals} detects a patch without effect.
+     * As in Patroni, a mapping that has none to merge with is stored as it is, with its nulls: {@code slots: {a: null}}
+     * then declares a physical slot.
      */
     public static DynamicConfig applied(DynamicConfig config, Map<String, ? extends @Nullable Object> change) {
         return new DynamicConfig(merged(config.document(), change));
@@ -26,8 +28,8 @@ public final class DynamicPatch {
             Object old = result.get(name);
             if (value == null) {
                 result.remove(name);
-            } else if (value instanceof Map<?, ?> below) {
-                result.put(name, merged(old instanceof Map<?, ?> map ? map : Map.of(), below));
+            } else if (value instanceof Map<?, ?> below && old instanceof Map<?, ?> present) {
+                result.put(name, merged(present, below));
             } else if (!isSame(old, value)) {
                 result.put(name, value);
             }

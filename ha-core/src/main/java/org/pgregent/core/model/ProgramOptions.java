@@ -8,6 +8,19 @@ import java.util.Set;
 /** The user's options for a program, without leading dashes, and an error message for each refused option. */
 public record ProgramOptions(List<String> accepted, List<String> refused) {
 
+    /** A null makes an option a flag. These would then fail every run, or take the next option as their value. */
+    private static final Set<String> NEED_A_VALUE = Set.of(
+            "checkpoint",
+            "config-file",
+            "label",
+            "manifest-checksums",
+            "max-rate",
+            "slot",
+            "status-interval",
+            "sync-method",
+            "tablespace-mapping",
+            "waldir");
+
     private static final String COMPRESS = "compress";
 
     /** Many templates for Patroni name these reserved options with the values that the agent uses anyway. */
@@ -118,6 +131,8 @@ public record ProgramOptions(List<String> accepted, List<String> refused) {
                 refuse(name, "is reserved for the agent or would interfere with it");
             } else if (program == Program.BASEBACKUP && name.equals(COMPRESS) && !value.startsWith("server-")) {
                 refuse(name, "must name a server-side method, such as server-gzip");
+            } else if (option.equals(name) && NEED_A_VALUE.contains(name)) {
+                refuse(name, "needs a value");
             } else if (name.isBlank() || option.indexOf('\0') >= 0) {
                 refuse(name, "is not a valid option");
             } else {

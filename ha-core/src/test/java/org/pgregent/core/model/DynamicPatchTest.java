@@ -63,9 +63,35 @@ class DynamicPatchTest {
         assertThat(after).containsEntry("ttl", 30).containsEntry("loop_wait", 5);
         assertThat(after.get("postgresql"))
                 .isEqualTo(Map.of("use_slots", true, "parameters", Map.of("work_mem", "4MB", "max_connections", 200)));
-        assertThat(after.get("standby_cluster"))
-                .as("a null value creates no key")
-                .isEqualTo(Map.of("host", "h"));
+        assertThat(after.get("standby_cluster")).isEqualTo(map("host", "h", "port", null));
+    }
+
+    @Test
+    void aNullInANewSlotsSectionDeclaresAPhysicalSlotAndASecondPatchRemovesIt() {
+        Map<String, Object> change = map("slots", map("a", null));
+        DynamicConfig once = DynamicPatch.applied(new DynamicConfig(BEFORE), change);
+        assertThat(PermanentSlots.of(once).physical()).containsExactly("a");
+        assertThat(PermanentSlots.of(DynamicPatch.applied(once, change)).physical())
+                .isEmpty();
+    }
+
+    @Test
+    void aStoredNullMeansTheDefault() {
+        Map<String, Object> change = map(
+                "postgresql",
+                map("use_slots", null, "pg_hba", null, "basebackup", null, "parameters", map("work_mem", null)),
+                "standby_cluster",
+                map("host", "h", "port", null, "primary_slot_name", null));
+        Settings stored = Settings.from(
+                DynamicPatch.applied(new DynamicConfig(Map.of()), change), Settings.CONTRACT_SHORTEST_TTL);
+        Settings plain = Settings.from(
+                new DynamicConfig(Map.of("standby_cluster", Map.of("host", "h"))), Settings.CONTRACT_SHORTEST_TTL);
+        assertThat(stored.warnings()).isEmpty();
+        assertThat(stored.useSlots()).isEqualTo(plain.useSlots());
+        assertThat(stored.postgres().parameters()).isEqualTo(plain.postgres().parameters());
+        assertThat(stored.standbyCluster().orElseThrow().source())
+                .isEqualTo(plain.standbyCluster().orElseThrow().source());
+        assertThat(stored.standbyCluster().orElseThrow().slotName()).isEmpty();
     }
 
     @Test
@@ -106,7 +132,8 @@ class DynamicPatchTest {
                 }
                 boolean mapping = Map.of().equals(value);
                 flat.keySet().removeIf(known -> startsWith(known, path) && !(mapping && known.size() > path.size()));
-                if (value != null && !(mapping && flat.keySet().stream().anyMatch(known -> startsWith(known, path)))) {
+                boolean stored = value != null || !isMapping(document, path.subList(0, path.size() - 1));
+                if (stored && !(mapping && flat.keySet().stream().anyMatch(known -> startsWith(known, path)))) {
                     flat.put(path, value);
                 }
             });
@@ -116,6 +143,11 @@ class DynamicPatchTest {
                     .as("%s with %s", document, change)
                     .isEqualTo(withoutEmpty(flat));
         }
+    }
+
+    private static boolean isMapping(Object node, List<String> path) {
+        return node instanceof Map<?, ?> map
+                && (path.isEmpty() || isMapping(map.get(path.get(0)), path.subList(1, path.size())));
     }
 
     private static boolean startsWith(List<String> path, List<String> start) {

@@ -3,6 +3,7 @@ package org.pgregent.core.model;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -28,6 +29,14 @@ class ProgramOptionsTest {
         assertThat(basebackup(List.of("max-rate=100M", "verbose"))).isEqualTo(basebackup(mapping));
         assertThat(ProgramOptions.of(Program.REWIND, Map.of("basebackup", list)).accepted())
                 .isEmpty();
+    }
+
+    @Test
+    void anOptionWhoseValueIsNullIsDroppedIfItNeedsOne() {
+        ProgramOptions options = basebackup(Collections.singletonMap("max-rate", null));
+
+        assertThat(options.accepted()).isEmpty();
+        assertThat(options.refused()).singleElement().asString().contains("'max-rate', which needs a value");
     }
 
     @Test
