@@ -1,6 +1,8 @@
 package org.pgregent.launcher.rest;
 
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.time.Duration;
 import org.eclipse.jetty.http.UriCompliance;
 import org.eclipse.jetty.server.HttpConfiguration;
@@ -96,6 +98,15 @@ final class RestListener {
                     "restapi.listen '" + config.listen() + "' cannot be used (" + reason(e)
                             + "): free that port or choose another one",
                     e);
+        }
+    }
+
+    /** Tells a port that is in use from an address of another host. The system's message is in the user's language. */
+    boolean canBindAnotherPort() {
+        try (ServerSocket any = new ServerSocket(0, 1, InetAddress.getByName(connector.getHost()))) {
+            return any.isBound();
+        } catch (IOException notLocal) {
+            return false;
         }
     }
 

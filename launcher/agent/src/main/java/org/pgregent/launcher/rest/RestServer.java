@@ -137,9 +137,7 @@ public final class RestServer implements AutoCloseable {
                 next.open();
                 return;
             } catch (IOException taken) {
-                // Retry only "address in use". Other errors, such as a non-local address, are permanent.
-                boolean mayBeFreeSoon = String.valueOf(taken.getMessage()).contains("in use");
-                if (!mayBeFreeSoon || System.nanoTime() - deadline > 0) {
+                if (!next.canBindAnotherPort() || System.nanoTime() - deadline > 0) {
                     throw taken;
                 }
                 LockSupport.parkNanos(BIND_RETRY_INTERVAL.toNanos());
