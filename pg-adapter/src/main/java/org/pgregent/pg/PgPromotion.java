@@ -38,12 +38,13 @@ final class PgPromotion {
 
     private static final Duration USUAL_DURATION = Duration.ofSeconds(2);
 
-    /** Terminates all open transactions if a recovery conflict blocks replay, because the culprit is unknown. */
+    /** Terminates all open transactions if a recovery conflict blocks replay, because the culprit is unknown. PostgreSQL 19 calls the wait for a buffer pin BufferCleanup. */
     private static final String END_CONFLICTS = """
             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_get_activity(NULL)
              WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()
                AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup'
-                              AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'))
+                              AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event = 'BufferCleanup'
+                                   OR wait_event LIKE 'RecoveryConflict%'))
             """;
 
     private final Path signalFile;
@@ -169,8 +170,7 @@ final class PgPromotion {
             }
             until.pause(POLL);
         }
-        throw new PostgresException(
-                "PostgreSQL exited during the promotion: " + process.log().tail());
+        throw new PostgresException("PostgreSQL exited during the promotion: " + process.exitMessages());
     }
 
     private static boolean isPromoted(Control control) {

@@ -168,7 +168,7 @@ suspend_server() {
 is_finishing() {
     local pid title program
     local -a lock
-    local harmless='^postgres: (.*: )?(checkpointer( performing shutdown checkpoint)?|logger|stats collector|io worker [0-9]+'
+    local harmless='^postgres: (.*: )?(checkpointer( performing shutdown checkpoint)?|(sys)?logger|stats collector|io worker [0-9]+'
     harmless+='|archiver( (archiving|last was|failed on) [0-9A-F][0-9A-Za-z.]*)?|walsender .* streaming [0-9A-F]+/[0-9A-F]+)$'
     [[ -n $children ]] && read -r -d '' program <"/proc/$postmaster/cmdline" || return 1
     for pid in $children; do

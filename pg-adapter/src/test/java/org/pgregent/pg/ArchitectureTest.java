@@ -4,13 +4,25 @@ import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyP
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideOutsideOfPackage;
 import static com.tngtech.archunit.lang.conditions.ArchConditions.onlyDependOnClassesThat;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.Architectures.layeredArchitecture;
 
 import com.tngtech.archunit.core.importer.ClassFileImporter;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 
 /** Checks the package dependencies of the adapter, which may use only the port and model packages of ha-core. */
 class ArchitectureTest {
+
+    @Test
+    void freeSpaceIsMeasuredWithoutTheMountTable() {
+        noClasses()
+                .should()
+                .callMethod(Files.class, "getFileStore", Path.class)
+                .because("it fails in a chroot; use DiskSpace")
+                .check(new ClassFileImporter().importPath("target/classes"));
+    }
 
     @Test
     void theAdapterDependsOnlyOnPortsModelAndThePemReader() {

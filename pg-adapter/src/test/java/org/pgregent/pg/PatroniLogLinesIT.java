@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.PostgresSettings;
@@ -30,6 +31,8 @@ import org.pgregent.pg.process.PgVersions;
 import org.slf4j.LoggerFactory;
 
 /** Checks that the adapter writes the Patroni log lines that monitoring tools search for. */
+@Tag("ci")
+@Tag("versions")
 class PatroniLogLinesIT {
 
     private final Logger logger = (Logger) LoggerFactory.getLogger("org.pgregent.pg");
@@ -83,9 +86,9 @@ class PatroniLogLinesIT {
             try (PgProbe probe = new PgProbe(
                     new Connections(a.config, new PgPass(a.config.directories(), a.config.authentication())),
                     () -> true)) {
-                probe.queryStatus("any", 19, Deadline.in(LONG));
+                probe.queryStatus("any", 20, Deadline.in(LONG));
             }
-            assertThat(lines()).containsOnlyOnce(PgVersions.warning(19).orElseThrow());
+            assertThat(lines()).containsOnlyOnce(PgVersions.warning(20).orElseThrow());
 
             a.createSlotFor(b);
             b.postgres.cloneFrom(PostgresSettings.NONE, Optional.of(a.upstream()), LONG);

@@ -42,9 +42,10 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
         Map<String, Lsn> safe = new TreeMap<>();
         List<String> usable = new ArrayList<>();
         List<String> absent = new ArrayList<>(wanted.copied().keySet());
-        // PostgreSQL does not start with a logical slot unless wal_level is logical.
-        boolean mayCopy =
-                "logical".equalsIgnoreCase(s.settings().postgres().parameters().get("wal_level"));
+        // Before version 19, PostgreSQL does not start with a logical slot unless wal_level is logical.
+        boolean mayCopy = s.postgres().serverVersion().orElse(0) >= 190000
+                || "logical"
+                        .equalsIgnoreCase(s.settings().postgres().parameters().get("wal_level"));
         absent.removeIf(name -> !mayCopy || !published.containsKey(name));
         for (Slot slot : s.postgres().slots()) {
             String name = slot.name();

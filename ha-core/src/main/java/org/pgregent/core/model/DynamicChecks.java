@@ -62,11 +62,6 @@ final class DynamicChecks {
         StandbyCluster.of(config).ifPresent(standby -> warnings.addAll(standby.warnings()));
         PermanentSlots slots = PermanentSlots.of(config);
         warnings.addAll(slots.warnings());
-        if (!slots.logical().isEmpty() && !hasLogicalWal(config)) {
-            warnings.add(
-                    "the logical slots %s need wal_level=logical. Run 'regentctl edit-config -p wal_level=logical', then restart all members."
-                            .formatted(slots.logical().keySet()));
-        }
         boolean useSlots = FlagKey.USE_SLOTS.in(config.section("postgresql"));
         if (!slots.logical().isEmpty() && !useSlots) {
             warnings.add("the logical slots %s need postgresql.use_slots; they are neither created nor copied."
@@ -99,10 +94,5 @@ final class DynamicChecks {
                 warnings.add(key.path() + " is '" + value + "', but must be true or false; it is ignored.");
             }
         }
-    }
-
-    private static boolean hasLogicalWal(DynamicConfig config) {
-        return config.section("postgresql").get("parameters") instanceof Map<?, ?> parameters
-                && "logical".equalsIgnoreCase(String.valueOf(parameters.get("wal_level")));
     }
 }

@@ -15,6 +15,8 @@ import com.tngtech.archunit.core.domain.JavaModifier;
 import com.tngtech.archunit.core.domain.JavaType;
 import com.tngtech.archunit.core.domain.properties.HasModifiers;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -96,6 +98,15 @@ class ArchitectureTest {
                             PROCESS,
                             SCRATCH,
                             SETUP)));
+
+    @Test
+    void freeSpaceIsMeasuredWithoutTheMountTable() {
+        noClasses()
+                .should()
+                .callMethod(Files.class, "getFileStore", Path.class)
+                .because("it fails in a chroot; use DiskSpace")
+                .check(ALL);
+    }
 
     @Test
     void everyClassIsInAKnownPackage() {

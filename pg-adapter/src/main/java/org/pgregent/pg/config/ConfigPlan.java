@@ -54,7 +54,7 @@ public record ConfigPlan(
 
     static ConfigPlan of(PostgresSettings settings, PgConfig config, RunAs role, int major) {
         List<String> warnings = new ArrayList<>();
-        SortedMap<String, String> commandLine = Gucs.controlled(settings.parameters(), config, warnings::add);
+        SortedMap<String, String> commandLine = Gucs.controlled(settings.parameters(), config, major, warnings::add);
         SortedMap<String, String> parameters = new TreeMap<>(settings.parameters());
         config.parameters().forEach((name, value) -> parameters.put(name.toLowerCase(Locale.ROOT), value));
         parameters.keySet().removeIf(Gucs::isProtected);
@@ -267,13 +267,16 @@ public record ConfigPlan(
 
     /** Drops includes of missing files or directories, with which PostgreSQL would ignore reloads and fail to start. */
     ConfigPlan withoutMissingIncludes(Predicate<String> isReadable) {
-        return corrected(Stream.of("include", "include_dir")
+        SortedMap<String, String> kept = new TreeMap<>(parameters);
+        List<String> messages = new ArrayList<>(warnings);
+        Stream.of("include", "include_dir")
                 .filter(name -> parameters.containsKey(name) && !isReadable.test(parameters.get(name)))
                 .map(name -> new ParameterError(
                         name,
                         "it does not exist or cannot be read; correct that, and reload the agent",
                         Optional.empty()))
-                .toList());
+                .forEach(error -> correct(kept, error, messages));
+        return new ConfigPlan(kept, commandLine, recovery, customConf, hba, ident, messages);
     }
 
     ConfigPlan withoutCustomConf(String why) {
@@ -283,14 +286,14 @@ public record ConfigPlan(
     }
 
     /** Returns a copy in which the parameters that PostgreSQL rejected are corrected or removed, where possible. */
-    ConfigPlan corrected(List<ParameterError> errors) {
+    ConfigPlan corrected(List<ParameterError> errors, int major) {
         SortedMap<String, String> kept = new TreeMap<>(parameters);
         SortedMap<String, String> controlled = new TreeMap<>(commandLine);
         Map<String, String> ofStandby = new LinkedHashMap<>(recovery);
         List<String> messages = new ArrayList<>(warnings);
         for (ParameterError error : errors) {
             String name = error.name();
-            Optional<String> fallback = Gucs.fallback(name);
+            Optional<String> fallback = Gucs.fallback(name, major);
             if (fallback.isPresent() && !fallback.get().equals(kept.get(name))) {
                 messages.add(Gucs.defaulting(name, String.valueOf(kept.get(name)), fallback.get()));
                 kept.put(name, fallback.get());

@@ -10,6 +10,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.IntFunction;
 import java.util.function.Predicate;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.pg.process.PgVersions;
@@ -20,11 +21,18 @@ import org.pgregent.pg.process.PgVersions;
  */
 public final class Gucs {
 
-    private record Controlled(String name, String fallback, Predicate<String> accepted) {}
+    private record Controlled(String name, IntFunction<String> fallback, Predicate<String> accepted) {
+        Controlled(String name, String fallback, Predicate<String> accepted) {
+            this(name, major -> fallback, accepted);
+        }
+    }
 
     private static final List<Controlled> FROM_DYNAMIC = List.of(
             new Controlled("max_connections", "100", atLeast(25)),
-            new Controlled("max_locks_per_transaction", "64", atLeast(32)),
+            new Controlled(
+                    "max_locks_per_transaction",
+                    major -> PgVersions.DOUBLED_MAX_LOCKS.isIn(major) ? "128" : "64",
+                    atLeast(32)),
             new Controlled("max_worker_processes", "8", atLeast(2)),
             new Controlled("max_prepared_transactions", "0", atLeast(0)),
             new Controlled("max_wal_senders", "10", atLeast(3)),
@@ -57,15 +65,16 @@ public final class Gucs {
 
     /** Returns the command-line parameters. An invalid value is replaced by its default, with a warning. */
     public static SortedMap<String, String> controlled(
-            Map<String, String> dynamic, PgConfig config, Consumer<String> warn) {
+            Map<String, String> dynamic, PgConfig config, int major, Consumer<String> warn) {
         SortedMap<String, String> values = new TreeMap<>();
         for (Controlled guc : FROM_DYNAMIC) {
             String value = dynamic.get(guc.name());
+            String fallback = guc.fallback().apply(major);
             boolean accepted = value != null && guc.accepted().test(value);
             if (value != null && !accepted) {
-                warn.accept(defaulting(guc.name(), value, guc.fallback()));
+                warn.accept(defaulting(guc.name(), value, fallback));
             }
-            values.put(guc.name(), accepted ? value : guc.fallback());
+            values.put(guc.name(), accepted ? value : fallback);
         }
         values.computeIfPresent("wal_level", (name, level) -> rendered(level));
         values.put("listen_addresses", String.join(",", config.network().listen()));
@@ -82,18 +91,16 @@ public final class Gucs {
     }
 
     /** Returns the default of an agent-controlled parameter, for use if PostgreSQL rejects the configured value. */
-    static Optional<String> fallback(String name) {
+    static Optional<String> fallback(String name, int major) {
         return FROM_DYNAMIC.stream()
                 .filter(guc -> guc.name().equals(name))
-                .map(Controlled::fallback)
+                .map(guc -> guc.fallback().apply(major))
                 .findFirst();
     }
 
     /** Whether the parameter cannot be overridden by local or role-specific configuration. */
     static boolean isProtected(String name) {
-        return WAL_KEEP.contains(name)
-                || NEVER_SETTABLE.contains(name)
-                || fallback(name).isPresent();
+        return WAL_KEEP.contains(name) || onCommandLine().contains(name);
     }
 
     /** Returns wal_keep_size or wal_keep_segments, by version. It goes in the file, not on the command line. */

@@ -16,6 +16,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.PgVersions;
 import org.postgresql.util.PSQLException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -154,7 +155,12 @@ public final class LocalSql {
         try {
             runLong("writing a checkpoint", deadline, statement -> {
                 loggedIn.set(true);
-                return statement.execute("CHECKPOINT");
+                int major = statement.getConnection().getMetaData().getDatabaseMajorVersion();
+                // Otherwise unlogged tables are left to the shutdown checkpoint, during which clients wait.
+                return statement.execute(
+                        PgVersions.CHECKPOINT_FLUSH_UNLOGGED.isIn(major)
+                                ? "CHECKPOINT (FLUSH_UNLOGGED)"
+                                : "CHECKPOINT");
             });
         } catch (PostgresException e) {
             if (loggedIn.get()) {

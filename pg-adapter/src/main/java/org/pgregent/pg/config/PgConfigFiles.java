@@ -274,7 +274,7 @@ public final class PgConfigFiles {
             for (int i = 0; i < CHECKS; i++) {
                 AtomicFiles.write(draft, render(plan, role), backups.mode());
                 List<ParameterError> errors = check.findErrors(draft, deadline);
-                ConfigPlan corrected = plan.corrected(errors);
+                ConfigPlan corrected = plan.corrected(errors, PgVersions.ofDataDirectory(dataDir));
                 if (corrected.equals(plan)) {
                     errors.forEach(error -> LOG.warn(
                             "PostgreSQL rejects its configuration because of an error in a file other than {}: {}",

@@ -126,8 +126,7 @@ public final class BootstrapServer {
         while (true) {
             Optional<ProcFs.Stat> postmaster = process.postmaster();
             if (postmaster.isEmpty()) {
-                throw new PostgresException(
-                        "PostgreSQL exited during startup: " + process.log().tail());
+                throw new PostgresException("PostgreSQL exited during startup: " + process.exitMessages());
             }
             PgProbe.Answer answer = probe.queryStatus(postmaster.get().id(), major, deadline);
             if (answer.outcome() == PgProbe.Outcome.ANSWERED

@@ -1,8 +1,6 @@
 package org.pgregent.pg.copy;
 
 import java.io.IOException;
-import java.nio.file.FileStore;
-import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -15,6 +13,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.ProgramOptions.Program;
@@ -32,6 +31,7 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
@@ -140,20 +140,21 @@ public final class PgRewind {
      */
     private void requireSpace(Upstream leader, Deadline deadline) throws PostgresException {
         try {
-            Map<FileStore, Long> needed = new HashMap<>();
-            for (Map.Entry<Path, Long> entry : growth(leader, deadline).entrySet()) {
-                Path directory = entry.getKey();
-                while (!Files.exists(directory)) {
-                    directory = directory.getParent();
-                }
-                needed.merge(Files.getFileStore(directory), entry.getValue(), Long::sum);
+            Map<Long, Long> neededOnDevice = new HashMap<>();
+            Map<Path, Long> growth = growth(leader, deadline);
+            Map<Path, DiskSpace> disks = new TreeMap<>();
+            for (Map.Entry<Path, Long> entry : growth.entrySet()) {
+                DiskSpace disk = DiskSpace.of(entry.getKey());
+                disks.put(entry.getKey(), disk);
+                neededOnDevice.merge(disk.device(), entry.getValue(), Long::sum);
             }
-            for (Map.Entry<FileStore, Long> disk : needed.entrySet()) {
-                long free = disk.getKey().getUsableSpace();
-                if (disk.getValue() > free) {
+            for (Map.Entry<Path, DiskSpace> disk : disks.entrySet()) {
+                long needed = neededOnDevice.getOrDefault(disk.getValue().device(), 0L);
+                long free = disk.getValue().usable();
+                if (needed > free) {
                     throw new PostgresException(
-                            "pg_rewind needs %d MB on %s, but only %d MB are free. It was not run; free up disk space"
-                                    .formatted((disk.getValue() >> 20) + 1, disk.getKey(), free >> 20));
+                            "pg_rewind needs %d MB on the file system of %s, but only %d MB are free. It was not run; free up disk space"
+                                    .formatted((needed >> 20) + 1, disk.getKey(), free >> 20));
                 }
             }
         } catch (SQLException | IOException | InvalidPathException e) {

@@ -32,6 +32,8 @@ import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.DiskSpace;
+import org.pgregent.pg.process.PgVersions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -224,7 +226,7 @@ public final class SlotCopier {
         // Leave as much space again, because a full disk would stop this standby.
         long needed = 2 * size * missing.size();
         for (Path directory : List.of(dataDir, dataDir.resolve("pg_wal"))) {
-            if (Files.getFileStore(directory).getUsableSpace() < needed) {
+            if (DiskSpace.of(directory).usable() < needed) {
                 throw new PostgresException(
                         "its WAL needs %d MB of free space in %s; free up space, or let the consumer catch up"
                                 .formatted(needed >> 20, directory));
@@ -327,16 +329,21 @@ public final class SlotCopier {
                 } else if (Files.exists(copy.resolve(STATE))
                         && hasItsWal(dataDir, copy)
                         && Files.notExists(slot)
-                        && "logical".equals(parameters.get("wal_level"))
+                        && mayHaveLogicalSlots(dataDir, parameters)
                         && free-- > 0) {
                     install(dataDir, copy, slot);
                 }
             }
-        } catch (IOException e) {
+        } catch (IOException | PostgresException e) {
             LOG.warn(
                     "Starting without the copied logical slots, which cannot be installed: {}",
-                    DataDirectory.reason(e));
+                    e instanceof IOException cause ? DataDirectory.reason(cause) : e.getMessage());
         }
+    }
+
+    private static boolean mayHaveLogicalSlots(Path dataDir, Map<String, String> parameters) throws PostgresException {
+        return "logical".equals(parameters.get("wal_level"))
+                || PgVersions.LOGICAL_DECODING_ON_DEMAND.isIn(PgVersions.ofDataDirectory(dataDir));
     }
 
     private static boolean hasItsWal(Path dataDir, Path copy) throws IOException {

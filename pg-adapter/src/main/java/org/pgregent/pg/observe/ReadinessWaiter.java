@@ -47,8 +47,7 @@ public final class ReadinessWaiter {
             Optional<ProcFs.Stat> postmaster = process.postmaster();
             if (postmaster.isEmpty()) {
                 needsPreviousConfig = !needsPreviousConfig;
-                throw new PostgresException(
-                        "PostgreSQL exited during startup: " + process.log().tail());
+                throw new PostgresException("PostgreSQL exited during startup: " + process.exitMessages());
             }
             PgProbe.Answer answer = probe.queryStatus(postmaster.get().id(), major, deadline.atMost(CHECK));
             if (Thread.interrupted()) {

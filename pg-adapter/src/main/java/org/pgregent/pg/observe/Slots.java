@@ -105,10 +105,13 @@ public final class Slots implements AutoCloseable {
     }
 
     private static void createLogical(Statement statement, String name, Logical slot) throws SQLException {
-        if (!"logical".equals(LocalSql.text(statement, "SHOW wal_level"))) {
-            throw new SQLException("PostgreSQL has not been started with wal_level=logical");
-        }
         int major = statement.getConnection().getMetaData().getDatabaseMajorVersion();
+        if (!PgVersions.LOGICAL_DECODING_ON_DEMAND.isIn(major)
+                && !"logical".equals(LocalSql.text(statement, "SHOW wal_level"))) {
+            throw new SQLException(
+                    "PostgreSQL %d needs wal_level=logical for that. Run 'regentctl edit-config -p wal_level=logical', then restart all members"
+                            .formatted(major));
+        }
         String options = slot.failover() && PgVersions.FAILOVER_SLOTS.isIn(major) ? ", failover => true" : "";
         if (call(
                 statement,

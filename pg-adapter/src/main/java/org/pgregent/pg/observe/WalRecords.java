@@ -34,7 +34,7 @@ public final class WalRecords {
     private static final Logger LOG = LoggerFactory.getLogger(WalRecords.class);
     private static final Pattern SEGMENT = Pattern.compile("[0-9A-F]{24}");
 
-    /** The sizes of XLogPageHeaderData and XLogLongPageHeaderData (xlog_internal.h) in PostgreSQL 12 to 18. */
+    /** The sizes of XLogPageHeaderData and XLogLongPageHeaderData (xlog_internal.h) in PostgreSQL 12 to 19. */
     private static final int SHORT_HEADER = 24;
 
     private static final int LONG_HEADER = 40;

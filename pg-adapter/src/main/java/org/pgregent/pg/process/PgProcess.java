@@ -29,6 +29,7 @@ public final class PgProcess implements AutoCloseable {
     /** How long to wait for init to reap a zombie postmaster. That took up to 1.8 s in tests; some inits never do. */
     private static final Duration REAP_TIMEOUT = Duration.ofSeconds(3);
 
+    private static final Duration COLLECTOR_TIMEOUT = Duration.ofSeconds(1);
     private static final Duration SENDER_CHECK_INTERVAL = Duration.ofSeconds(5);
     private static final Duration STOPPED_MAX_AGE = Duration.ofSeconds(1);
 
@@ -45,7 +46,7 @@ public final class PgProcess implements AutoCloseable {
     public PgProcess(Programs programs, Path dataDir, Path stateDir) {
         this.programs = programs;
         this.dataDir = dataDir;
-        this.log = new ServerLog(stateDir.resolve("postmaster.log"));
+        this.log = new ServerLog(stateDir.resolve("postmaster.log"), dataDir);
         this.processes = new ServerProcesses(dataDir, programs.serverName());
         this.watcher = new ExitWatcher(processes);
     }
@@ -196,6 +197,15 @@ public final class PgProcess implements AutoCloseable {
 
     public ServerLog log() {
         return log;
+    }
+
+    /** Returns the end of the log of a server that has exited. The logging collector may still be writing it. */
+    public String exitMessages() throws InterruptedException {
+        Deadline deadline = Deadline.in(COLLECTOR_TIMEOUT);
+        while (isAnyAlive() && !deadline.hasPassed()) {
+            deadline.pause(POLL);
+        }
+        return log.tail();
     }
 
     /**

@@ -32,12 +32,17 @@ public enum PgVersions {
     SSLNEGOTIATION(17),
     TRANSACTION_TIMEOUT(17),
     /** Standbys can synchronize logical replication slots by themselves. */
-    FAILOVER_SLOTS(17);
+    FAILOVER_SLOTS(17),
+    /** A logical slot can be created at wal_level=replica, which raises effective_wal_level. */
+    LOGICAL_DECODING_ON_DEMAND(19),
+    /** The same max_locks_per_transaction gives fewer locks, so its default is 128 instead of 64. */
+    DOUBLED_MAX_LOCKS(19),
+    CHECKPOINT_FLUSH_UNLOGGED(19);
 
     public static final int OLDEST = 12;
 
     private static final int OLDEST_TESTED = 13;
-    private static final int NEWEST_TESTED = 18;
+    private static final int NEWEST_TESTED = 19;
 
     private final int major;
 

@@ -5,11 +5,14 @@ import java.io.InputStream;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,10 +31,17 @@ public final class ServerLog {
     private static final Pattern AFTERMATH = Pattern.compile(
             ":  (the database system is |terminating any other active|(shutting down|aborting startup) due to startup process)");
 
+    private static final Pattern FAILURE = Pattern.compile("\\b(FATAL|PANIC):  ");
+
+    /** A shell command that PostgreSQL quotes when it fails. It may contain a password. */
+    private static final Pattern COMMAND = Pattern.compile("(\\w_command \"|command was: ).*?(\"[^\"]*)?$");
+
     private final Path file;
     private final Path former;
+    private final Path dataDir;
 
-    ServerLog(Path file) {
+    ServerLog(Path file, Path dataDir) {
+        this.dataDir = dataDir;
         this.file = file;
         this.former = file.resolveSibling(file.getFileName() + ".1");
     }
@@ -88,17 +98,41 @@ public final class ServerLog {
     }
 
     /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
-    public String tail() {
-        try (InputStream log = Files.newInputStream(file)) {
-            log.skipNBytes(Math.max(0, Files.size(file) - TAIL_BYTES));
+    String tail() {
+        Path latest = collectorsFile().orElse(file);
+        // The result is shown by the REST API, and the collector's file may contain the statements of clients.
+        Predicate<String> quoted = latest.equals(file) ? any -> true : FAILURE.asPredicate();
+        try (InputStream log = Files.newInputStream(latest)) {
+            log.skipNBytes(Math.max(0, Files.size(latest) - TAIL_BYTES));
             List<String> lines = new String(log.readNBytes(TAIL_BYTES), StandardCharsets.ISO_8859_1)
                     .lines()
-                    .filter(AFTERMATH.asPredicate().negate())
+                    .filter(AFTERMATH.asPredicate().negate().and(quoted))
+                    .map(line -> COMMAND.matcher(line).replaceFirst("$1***$2"))
                     .toList();
             List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
-            return String.join(" | ", last) + " (more in " + file + ")";
+            return String.join(" | ", last) + " (more in " + latest + ")";
         } catch (IOException e) {
             return "(the server log cannot be read: " + e.getMessage() + ")";
         }
+    }
+
+    /**
+     * Returns the file that the logging collector has written since the last start, if any. A server that fails before
+     * it starts the collector leaves the current_logfiles of an earlier run, which names an older file than ours.
+     */
+    private Optional<Path> collectorsFile() {
+        try {
+            // Each line has a format and a path. The format stderr comes first, if it is enabled.
+            for (String line : Files.readAllLines(dataDir.resolve("current_logfiles"))) {
+                Path collected = dataDir.resolve(line.substring(line.indexOf(' ') + 1));
+                if (Files.size(collected) > 0
+                        && Files.getLastModifiedTime(collected).compareTo(Files.getLastModifiedTime(file)) >= 0) {
+                    return Optional.of(collected);
+                }
+            }
+        } catch (IOException | InvalidPathException e) {
+            LOG.debug("There is no file of the logging collector to quote: {}", e.toString());
+        }
+        return Optional.empty();
     }
 }

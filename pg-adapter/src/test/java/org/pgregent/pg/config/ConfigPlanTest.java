@@ -161,14 +161,16 @@ class ConfigPlanTest {
                 Map.of("max_connections", "1000000", "work_mem", "5kB", "jit", "perhaps", "archive_command", "s3cret"),
                 Map.of("recovery_conf", Map.of("recovery_min_apply_delay", "soon")),
                 STANDBY);
-        ConfigPlan corrected = plan.corrected(List.of(
-                new ParameterError("max_connections", "too many", Optional.of(new Limit("262143", false))),
-                new ParameterError("work_mem", "too low", Optional.of(new Limit("64kB", true))),
-                new ParameterError("jit", "requires a Boolean value", Optional.empty()),
-                new ParameterError("archive_command", "\"s3cret\"", Optional.empty()),
-                new ParameterError("recovery_min_apply_delay", "invalid", Optional.empty()),
-                new ParameterError("port", "what now", Optional.empty()),
-                new ParameterError("of_another_file", "unknown", Optional.empty())));
+        ConfigPlan corrected = plan.corrected(
+                List.of(
+                        new ParameterError("max_connections", "too many", Optional.of(new Limit("262143", false))),
+                        new ParameterError("work_mem", "too low", Optional.of(new Limit("64kB", true))),
+                        new ParameterError("jit", "requires a Boolean value", Optional.empty()),
+                        new ParameterError("archive_command", "\"s3cret\"", Optional.empty()),
+                        new ParameterError("recovery_min_apply_delay", "invalid", Optional.empty()),
+                        new ParameterError("port", "what now", Optional.empty()),
+                        new ParameterError("of_another_file", "unknown", Optional.empty())),
+                15);
         assertThat(corrected.parameters())
                 .containsEntry("max_connections", "100")
                 .containsEntry("work_mem", "64kB")
@@ -183,7 +185,7 @@ class ConfigPlanTest {
                         "Removing unexpected parameter=jit value=perhaps from the config (requires a Boolean value)",
                         "Removing unexpected parameter=archive_command value=(hidden) from the config",
                         "Removing unexpected parameter=recovery_min_apply_delay value=soon from the config (invalid)");
-        assertThat(corrected.corrected(List.of(new ParameterError("port", "", Optional.empty()))))
+        assertThat(corrected.corrected(List.of(new ParameterError("port", "", Optional.empty())), 15))
                 .isEqualTo(corrected);
     }
 

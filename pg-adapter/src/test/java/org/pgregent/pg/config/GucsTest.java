@@ -18,12 +18,12 @@ class GucsTest {
     private final List<String> warnings = new ArrayList<>();
 
     private Map<String, String> controlled(String name, String value) {
-        return Gucs.controlled(Map.of(name, value), config, warnings::add);
+        return Gucs.controlled(Map.of(name, value), config, 18, warnings::add);
     }
 
     @Test
     void defaultsArePatronis() {
-        assertThat(Gucs.controlled(Map.of(), config, warnings::add))
+        assertThat(Gucs.controlled(Map.of(), config, 18, warnings::add))
                 .isEqualTo(new TreeMap<>(
                         new HashMap<>(Map.of(
                                 "max_connections", "100",
@@ -44,7 +44,16 @@ class GucsTest {
                                 put("cluster_name", "it's a scope");
                             }
                         }));
-        assertThat(Gucs.controlled(Map.of(), config, warnings::add).keySet()).isEqualTo(Gucs.onCommandLine());
+        assertThat(Gucs.controlled(Map.of(), config, 18, warnings::add).keySet())
+                .isEqualTo(Gucs.onCommandLine());
+    }
+
+    @Test
+    void postgres19GetsItsOwnDefaultNumberOfLocks() {
+        assertThat(Gucs.controlled(Map.of(), config, 19, warnings::add))
+                .containsEntry("max_locks_per_transaction", "128");
+        assertThat(Gucs.controlled(Map.of("max_locks_per_transaction", "64"), config, 19, warnings::add))
+                .containsEntry("max_locks_per_transaction", "64");
     }
 
     @Test

@@ -15,8 +15,8 @@ class PgVersionsTest {
     void anUntestedVersionIsNamedInAWarning() {
         assertThat(TestedPostgres.VERSIONS)
                 .allSatisfy(version -> assertThat(PgVersions.warning(version)).isEmpty());
-        assertThat(PgVersions.warning(19))
-                .contains("PostgreSQL 19 is untested: pgregent is tested with versions 13 to 18");
+        assertThat(PgVersions.warning(20))
+                .contains("PostgreSQL 20 is untested: pgregent is tested with versions 13 to 19");
         assertThat(PgVersions.warning(12)).isPresent();
     }
 

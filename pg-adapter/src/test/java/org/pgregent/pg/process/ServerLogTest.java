@@ -7,6 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileTime;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -14,7 +15,7 @@ class ServerLogTest {
 
     @Test
     void rotatesALargeLog(@TempDir Path tempDir) throws Exception {
-        ServerLog log = new ServerLog(tempDir.resolve("postmaster.log"));
+        ServerLog log = new ServerLog(tempDir.resolve("postmaster.log"), tempDir);
         log.begin();
         try (OutputStream server = Files.newOutputStream(log.file(), StandardOpenOption.APPEND)) {
             server.write(new byte[17 << 20]);
@@ -37,6 +38,28 @@ class ServerLogTest {
                 file,
                 "FATAL:  No space left on device\n" + "FATAL:  the database system is in recovery mode\n".repeat(9));
 
-        assertThat(new ServerLog(file).tail()).startsWith("FATAL:  No space left on device (more in ");
+        assertThat(new ServerLog(file, tempDir).tail()).startsWith("FATAL:  No space left on device (more in ");
+    }
+
+    @Test
+    void onlyFailuresAreQuotedFromTheCollectorsFileAndCommandsAreMasked(@TempDir Path dataDir) throws Exception {
+        Path file = Files.writeString(dataDir.resolve("postmaster.log"), "LOG:  redirecting log output\n");
+        Files.writeString(dataDir.resolve("current_logfiles"), "stderr new.log\n");
+        Files.writeString(dataDir.resolve("new.log"), """
+                STATEMENT:  ALTER ROLE app PASSWORD 's3cret'
+                FATAL:  recovery_end_command "TOKEN="s3cret" /missing": command not found
+                """);
+
+        assertThat(new ServerLog(file, dataDir).tail())
+                .startsWith("FATAL:  recovery_end_command \"***\": command not found (more in ");
+    }
+
+    @Test
+    void theCollectorsFileOfAnEarlierRunIsNotQuoted(@TempDir Path dataDir) throws Exception {
+        Files.writeString(dataDir.resolve("current_logfiles"), "stderr old.log\n");
+        Files.setLastModifiedTime(Files.writeString(dataDir.resolve("old.log"), "LOG:  old\n"), FileTime.fromMillis(0));
+        Path file = Files.writeString(dataDir.resolve("postmaster.log"), "FATAL:  new\n");
+
+        assertThat(new ServerLog(file, dataDir).tail()).startsWith("FATAL:  new");
     }
 }

@@ -25,6 +25,7 @@ import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.YamlText;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.ServerList;
+import org.pgregent.pg.process.DiskSpace;
 
 /** Generates the files of a node's configuration directory. */
 final class NodeFiles {
@@ -194,11 +195,7 @@ final class NodeFiles {
         if (volume.isEmpty()) {
             return "10GB";
         }
-        Path existing = volume.get().toAbsolutePath();
-        while (!Files.exists(existing)) {
-            existing = existing.getParent();
-        }
-        return (Files.getFileStore(existing).getUsableSpace() / 4 >> 20) + "MB";
+        return (DiskSpace.of(volume.get()).usable() / 4 >> 20) + "MB";
     }
 
     /** The agents have their own lines in pg_hba.conf, so that restricting the clients does not lock them out. */

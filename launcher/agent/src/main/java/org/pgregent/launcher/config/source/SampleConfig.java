@@ -40,7 +40,6 @@ public final class SampleConfig {
                       use_slots: true
                       parameters:
                         max_connections: 100
-                        max_locks_per_transaction: 64
                         max_prepared_transactions: 0
                         max_replication_slots: 10
                         max_wal_senders: 10

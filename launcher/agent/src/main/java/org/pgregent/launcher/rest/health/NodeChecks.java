@@ -4,7 +4,6 @@ import static org.pgregent.launcher.rest.health.Finding.size;
 import static org.pgregent.launcher.rest.health.Finding.warning;
 
 import java.io.IOException;
-import java.nio.file.FileStore;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
@@ -33,6 +32,7 @@ import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.launcher.rest.health.Finding.Check;
 import org.pgregent.launcher.rest.health.NodeReport.Fact;
 import org.pgregent.pg.observe.Diagnostics;
+import org.pgregent.pg.process.DiskSpace;
 
 /** The checks that only a node itself can make. They query PostgreSQL, the file system and the DCS servers, and may block. */
 public final class NodeChecks {
@@ -149,13 +149,12 @@ public final class NodeChecks {
     }
 
     private void disk(List<Finding> findings) {
-        Set<FileStore> seen = new HashSet<>();
+        Set<Long> seen = new HashSet<>();
         for (Path directory : List.of(dataDir, dataDir.resolve("pg_wal"))) {
             try {
-                if (Files.exists(directory) && seen.add(Files.getFileStore(directory))) {
-                    FileStore store = Files.getFileStore(directory);
-                    disk(name, directory, store.getTotalSpace() - store.getUnallocatedSpace(), store.getUsableSpace())
-                            .ifPresent(findings::add);
+                DiskSpace space = DiskSpace.of(directory);
+                if (Files.exists(directory) && seen.add(space.device())) {
+                    disk(name, directory, space.used(), space.usable()).ifPresent(findings::add);
                 }
             } catch (IOException e) {
                 findings.add(warning(
