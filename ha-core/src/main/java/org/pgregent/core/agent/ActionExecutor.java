@@ -184,7 +184,8 @@ final class ActionExecutor {
             requests.answer(answer.requestId(), new PendingRequests.Answer(answer.done(), answer.text()));
             return true;
         } else if (action instanceof Action.SyncSlots slots) {
-            postgresTasks.syncSlots(slots.plan(), c.budget().nextTimeout());
+            postgresTasks.syncSlots(
+                    slots.plan(), failsafe.timeForPostgres(c.budget().nextTimeout()));
             return true;
         } else if (action instanceof Action.Exit end) {
             exitStatus = Optional.of(new ExitStatus(end.exitCode(), end.message()));

@@ -71,12 +71,13 @@ public record FailsafeMemory(
         if (round.isEmpty()) {
             return o;
         }
-        Map<String, Duration> accepted = round.get().accepted();
+        Map<String, FailsafeView.Answer> accepted = round.get().accepted();
         List<String> missing = key.members().without(s.me()).apiUrls().keySet().stream()
                 .filter(name -> !accepted.containsKey(name))
                 .toList();
-        Duration shortest =
-                accepted.values().stream().reduce(s.settings().ttl(), (a, b) -> a.compareTo(b) <= 0 ? a : b);
+        Duration shortest = accepted.values().stream()
+                .map(FailsafeView.Answer::binds)
+                .reduce(s.settings().ttl(), (a, b) -> a.compareTo(b) <= 0 ? a : b);
         // The members' acceptance extends this primary's permission to write only if that has not expired yet. After a
         // gap, another node may have been leader and added members to the /failsafe key.
         WriteRight granted = missing.isEmpty() && key.settled() && !s.mayNotWrite()

@@ -449,6 +449,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return decide(new Action.Wait(), because, next, atMost);
     }
 
+    public Optional<Decision> thenSoon(Action action, String because, Duration atMost) {
+        return decide(action, because, memory, atMost);
+    }
+
     public Optional<Decision> thenSleep(Action action, String because, Memory next) {
         return decide(action, because, next, settings.loopWait());
     }

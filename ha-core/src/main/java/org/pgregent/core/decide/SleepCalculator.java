@@ -24,7 +24,9 @@ final class SleepCalculator {
                     : s.lease().renewedNanos().orElseThrow();
             sleep = shorter(sleep, s.now().until(renewed + s.longestSleep().toNanos()));
         }
-        if (s.node().mayBeWritable() && s.writeRight().exists()) {
+        // In maintenance mode a primary outlives its right to write, after which there is nothing to wake up for.
+        boolean outlived = s.paused() && s.writeRight().isOverAt(now);
+        if (s.node().mayBeWritable() && s.writeRight().exists() && !outlived) {
             sleep = shorter(sleep, s.writeRight().leftAt(now));
         }
         sleep = whileStandbysCatchUp(s, next, sleep);

@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.function.Consumer;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.FailsafeView.Answer;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 
@@ -16,9 +17,9 @@ public interface Failsafe {
 
     /**
      * Sends {@code POST /failsafe} to all members asynchronously, with one retry after a timeout. {@code done} is
-     * called once, on any thread, with the members that accepted and how long each promises not to promote.
+     * called once, on any thread, with the answers of the members that accepted.
      */
-    void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done);
+    void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Answer>> done);
 
     /** Returns the primaries whose failsafe requests the previous agent accepted, and each promise's duration. */
     Map<NodeName, Duration> loadAccepted();

@@ -173,7 +173,18 @@ final class FailsafeLeader {
     }
 
     static Optional<Decision> continueAsLeader(Situation s) {
-        return allAccepted(s) ? s.waitBecause(CONTINUE_AS_LEADER, SOON) : Optional.empty();
+        return allAccepted(s) ? advanceSlots(s).or(() -> s.waitBecause(CONTINUE_AS_LEADER, SOON)) : Optional.empty();
+    }
+
+    /** Nothing else frees the WAL of a cascading standby in a DCS outage. There is one attempt after each round. */
+    private static Optional<Decision> advanceSlots(Situation s) {
+        return s.node()
+                .failsafe()
+                .round()
+                .filter(round -> s.settings().useSlots() && s.failsafe().isIn(FailsafeMemory.Phase.JUST_ENDED))
+                .map(round -> SlotPlanner.advanceCascading(s, round))
+                .filter(plan -> !plan.isEmpty())
+                .flatMap(plan -> s.thenSoon(new Action.SyncSlots(plan), CONTINUE_AS_LEADER, SOON));
     }
 
     private static boolean allAccepted(Situation s) {

@@ -13,9 +13,11 @@ import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.LogicalSlots;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Logical;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.SlotPlan;
@@ -78,6 +80,23 @@ final class SlotPlanner {
         }
         logical.keySet().retainAll(advance.keySet());
         return new SlotPlan(List.of(), List.of(), advance, logical);
+    }
+
+    /** Advances the primary's slots for cascading standbys to the positions in their answers to POST /failsafe. */
+    static SlotPlan advanceCascading(Situation s, FailsafeView.Round round) {
+        Map<String, Lsn> positions = new TreeMap<>();
+        round.accepted().forEach((name, answer) -> {
+            String slot = new NodeName(name).slotName();
+            answer.position()
+                    .filter(position -> cascadingStandby(s, slot).isPresent() && isWithinOwnWal(s, position))
+                    .ifPresent(position -> positions.put(slot, position));
+        });
+        return advanceTo(s, positions);
+    }
+
+    /** A position beyond this leader's WAL belongs to another timeline. */
+    private static boolean isWithinOwnWal(Situation s, Lsn position) {
+        return !position.isAfter(s.postgres().wal().position().orElse(Lsn.ZERO));
     }
 
     /**
@@ -184,11 +203,9 @@ final class SlotPlanner {
                 .status()
                 .filter(status -> !servesConsumers(s))
                 .map(status -> status.value().slots().get(slot));
-        // A position beyond this leader's WAL belongs to another timeline.
-        Lsn end = s.postgres().wal().position().orElse(Lsn.ZERO);
         Optional<Lsn> cascaded = cascadingStandby(s, slot)
                 .flatMap(MemberView::position)
-                .filter(position -> !servesConsumers(s) || !position.isAfter(end));
+                .filter(position -> !servesConsumers(s) || isWithinOwnWal(s, position));
         return Stream.concat(published.stream(), cascaded.stream()).max(Comparator.naturalOrder());
     }
 

@@ -9,6 +9,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.FailsafeView.Answer;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
@@ -27,6 +28,7 @@ import org.pgregent.core.model.WriteRight;
  * right=10        the time until the primary must stop, according to the last POST /failsafe round
  * answers=n2      the members that accepted this primary in a round that began a second ago
  * binds=20        how long those members promise not to promote
+ * at=95           the WAL position in their answers
  * accepted=n2     this node has accepted n2 as primary
  * patroni=v-old   the version of the /failsafe key under a Patroni leader
  * </pre>
@@ -42,10 +44,13 @@ record FailsafeTokens(Map<String, String> tokens) {
     }
 
     FailsafeView view() {
-        Map<String, Duration> accepted = new TreeMap<>();
+        Map<String, Answer> accepted = new TreeMap<>();
         names("answers")
-                .forEach(name ->
-                        accepted.put(name, Duration.ofNanos(nanos("binds").orElse(30 * SECOND))));
+                .forEach(name -> accepted.put(
+                        name,
+                        new Answer(
+                                Duration.ofNanos(nanos("binds").orElse(30 * SECOND)),
+                                get("at").map(lsn -> new Lsn(Long.parseLong(lsn))))));
         return new FailsafeView(
                 get("answers").map(any -> new FailsafeView.Round(ASKED, accepted)),
                 names("accepted")

@@ -10,6 +10,7 @@ import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.FailsafeView.Answer;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Failsafe;
 import org.pgregent.core.rules.RuleBook;
@@ -17,15 +18,17 @@ import org.pgregent.core.rules.RuleBook;
 /** Deliberate bugs in failsafe mode. {@link FailsafeTest} exposes each of them in a dedicated scenario. */
 final class FailsafeMutants {
 
+    private static final Answer FOR_A_DAY = new Answer(Duration.ofDays(1), Optional.empty());
+
     static final Mutant SILENCE = answers(
             "no-response-counts-as-accepted",
             "a member that does not respond to POST /failsafe counts as having accepted",
-            (accepted, name) -> Optional.of(accepted.getOrDefault(name, Duration.ofDays(1))));
+            (accepted, name) -> Optional.of(accepted.getOrDefault(name, FOR_A_DAY)));
 
     static final Mutant OWN_TTL = answers(
             "failsafe-uses-primary-ttl",
             "the primary assumes that each acceptance lasts for the primary's own ttl",
-            (accepted, name) -> Optional.ofNullable(accepted.get(name)).map(any -> Duration.ofDays(1)));
+            (accepted, name) -> Optional.ofNullable(accepted.get(name)).map(any -> FOR_A_DAY));
 
     static final Mutant UNBOUND = Mutant.agent(
             "failsafe-acceptance-forgotten",
@@ -66,7 +69,7 @@ final class FailsafeMutants {
     }
 
     private static Mutant answers(
-            String name, String mistake, BiFunction<Map<String, Duration>, String, Optional<Duration>> change) {
+            String name, String mistake, BiFunction<Map<String, Answer>, String, Optional<Answer>> change) {
         return Mutant.ports(
                 name,
                 Invariant.WRITABLE_ONLY_UNDER_A_LEASE,
@@ -74,11 +77,11 @@ final class FailsafeMutants {
                 (node, p) -> Wrappers.with(p, new Failsafe() {
                     @Override
                     public void sendToMembers(
-                            FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+                            FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Answer>> done) {
                         p.failsafe().sendToMembers(members, call, timeout, accepted -> {
-                            Map<String, Duration> reported = new TreeMap<>();
+                            Map<String, Answer> reported = new TreeMap<>();
                             members.apiUrls().keySet().forEach(m -> change.apply(accepted, m)
-                                    .ifPresent(time -> reported.put(m, time)));
+                                    .ifPresent(answer -> reported.put(m, answer)));
                             done.accept(reported);
                         });
                     }

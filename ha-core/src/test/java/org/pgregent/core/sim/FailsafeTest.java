@@ -7,12 +7,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.port.Failsafe;
 
 /** Tests failsafe mode in hand-written scenarios. The simulator checks its invariants throughout. */
+@Tag("simulator")
 class FailsafeTest {
 
     private static final long SECOND = 1_000_000_000L;

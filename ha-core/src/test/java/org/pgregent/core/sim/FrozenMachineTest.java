@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Tests a primary whose whole machine freezes. The guard process freezes too, so only a hardware watchdog can stop
  * PostgreSQL before another node is promoted.
  */
+@Tag("simulator")
 class FrozenMachineTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -3,8 +3,10 @@ package org.pgregent.core.sim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("simulator")
 class HangingDiskTest {
 
     private static final long SECOND = 1_000_000_000L;

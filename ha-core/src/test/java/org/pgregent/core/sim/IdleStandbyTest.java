@@ -7,12 +7,14 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Lease;
 
 /** Tests a cluster with ttl 20, loop_wait 1 and retry_timeout 3, whose clients write nothing from 60 s to 120 s. */
+@Tag("simulator")
 class IdleStandbyTest {
 
     private static final long SECOND = 1_000_000_000L;

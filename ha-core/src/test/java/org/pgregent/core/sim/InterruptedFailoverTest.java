@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The leader leaves while a failover is requested to a standby that lacks synchronous commits. */
+@Tag("simulator")
 class InterruptedFailoverTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -38,6 +38,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String CLEAN_HANDOVER = "no-data-loss-on-clean-handover";
     static final String NO_ERROR_IS_LOGGED = "no-error-is-logged";
     static final String NOTHING_IS_THROWN = "no-unexpected-exception";
+    static final String NO_BUSY_LOOP = "no-busy-loop";
     static final String LOSS_IS_BOUNDED = "failover-loss-within-maximum-lag";
 
     static final String SYNC_KEPT = "no-synchronous-commit-is-lost";

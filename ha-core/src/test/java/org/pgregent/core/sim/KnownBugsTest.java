@@ -11,6 +11,7 @@ import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.TestFactory;
 import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.decide.Action;
@@ -28,6 +29,7 @@ import org.pgregent.core.sim.Branch.Point;
  * must pass, and an agent without the relevant safeguard must show the bug. This keeps a safeguard that seems unused
  * from being removed by mistake.
  */
+@Tag("simulator")
 class KnownBugsTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -16,6 +16,7 @@ import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.TestFactory;
  * Checks that every mutant (a deliberate bug) is detected by its invariant. This shows that the simulation can find
  * bugs.
  */
+@Tag("simulator")
 class MutantsTest {
 
     private static final int SEEDS_MAX = 1500;
@@ -75,12 +77,13 @@ class MutantsTest {
                 : simulation.nodes(3).focusedOn(faults, Duration.ofSeconds(needsQuietPeriods ? 120 : 10));
     }
 
+    /** Most mutants are detected by their first seed, so bin/test runs several mutants in parallel, and not their seeds. */
     private static void find(Mutant mutant) throws IOException {
         TreeSet<String> others = new TreeSet<>();
         List<String> hints = hints(mutant);
         int first = hints.isEmpty() ? 1 : Integer.parseInt(hints.get(0));
         Optional<Simulation.Result> found = new Runs(
-                        2, seed -> simulation(mutant, hints, seed).run())
+                        1, seed -> simulation(mutant, hints, seed).run())
                 .untilFirst(first, SEEDS_MAX, mutant::isFoundIn, result -> result.violation()
                         .map(Violation::invariant)
                         .ifPresent(others::add));

@@ -3,12 +3,14 @@ package org.pgregent.core.sim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.sim.Branch.Point;
 
 /** Tests DCS and network outages that last longer than the ttl, so that the primary must stop. */
+@Tag("simulator")
 class OutageTest {
 
     private static final long SECOND = 1_000_000_000L;
@@ -44,6 +46,26 @@ class OutageTest {
 
             assertThat(cluster.primary()).isEmpty();
             assertThat(leader.guard().watchdog.resets).as("resets").isZero();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    /** The primary outlives its lease, which used to start an HA cycle every 20 ms. Seed 278 found this. */
+    @Test
+    void thePrimaryOfAPausedClusterWaitsForTheDcsWithoutABusyLoop() {
+        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, Mutant.NONE, true);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode leader = cluster.primary().orElseThrow();
+            assertThat(cluster.operator().pause()).isTrue();
+            cluster.scheduler().runUntil(90 * SECOND);
+
+            cluster.dcs().beginOutage(200 * SECOND, true);
+            cluster.scheduler().runUntil(200 * SECOND);
+
+            assertThat(cluster.primary()).contains(leader);
         } finally {
             cluster.scheduler().close();
         }

@@ -2,11 +2,13 @@ package org.pgregent.core.sim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.sim.Branch.Point;
 
 /** All database machines lose power, while the DCS keeps running. */
+@Tag("simulator")
 class PowerCutTest {
 
     private static final long SECOND = 1_000_000_000L;

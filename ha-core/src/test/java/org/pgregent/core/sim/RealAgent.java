@@ -11,6 +11,7 @@ import org.pgregent.core.agent.Ports;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView.Control;
@@ -147,6 +148,13 @@ class RealAgent implements SimAgent {
         return Optional.of(agent.failsafeResponder().accept(call.name(), call.slots()))
                 .filter(answer -> answer.outcome() == FailsafeResponder.Outcome.ACCEPTED)
                 .map(FailsafeResponder.Answer::binds);
+    }
+
+    @Override
+    public Optional<Lsn> position() {
+        return agent.statusBoard()
+                .last()
+                .flatMap(cycle -> cycle.node().postgres().wal().position());
     }
 
     @Override

@@ -4,11 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.model.Tags;
 
 /** The elected standby's agent loses its access to PostgreSQL before the promotion. */
+@Tag("simulator")
 class RejectedAgentTest {
 
     private static final long SECOND = 1_000_000_000L;

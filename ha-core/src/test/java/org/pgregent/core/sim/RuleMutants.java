@@ -50,6 +50,18 @@ final class RuleMutants {
                         "a leader whose PostgreSQL is down does not check how far its successor lags",
                         (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(RuleMutants::noLag)))),
                 Mutant.agent(
+                        "configuration-applied-forever",
+                        Invariant.NO_BUSY_LOOP,
+                        "a standby never notices that it has applied the configuration",
+                        (local, p) -> new RealAgent(MutantAgents.withRules(
+                                local,
+                                p,
+                                before(Rule.rule(
+                                        "apply again",
+                                        s -> s.postgres().isStreaming() && s.anotherLeads() && !s.busy()
+                                                ? s.start(new Action.ApplyConfiguration(), "applying it again")
+                                                : Optional.empty()))))),
+                Mutant.agent(
                         "lease-expiry-ignored",
                         Invariant.AGENT_BEFORE_GUARD,
                         "the agent does not stop the primary when the lease is about to expire",

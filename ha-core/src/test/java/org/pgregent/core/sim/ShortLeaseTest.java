@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -12,6 +13,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * Tests leases that are barely longer than {@code loop_wait} + {@code retry_timeout}, as with Consul, where only half
  * of the ttl is guaranteed.
  */
+@Tag("simulator")
 class ShortLeaseTest {
 
     private static final long SECOND = 1_000_000_000L;

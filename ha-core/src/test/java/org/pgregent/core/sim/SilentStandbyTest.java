@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -14,6 +15,7 @@ import org.pgregent.core.model.Tags;
  * A synchronous standby stops answering the primary but still reaches the DCS. The cluster uses the default ttl,
  * loop_wait and retry_timeout.
  */
+@Tag("simulator")
 class SilentStandbyTest {
 
     private static final long SECOND = 1_000_000_000L;

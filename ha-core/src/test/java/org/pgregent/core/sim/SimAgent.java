@@ -7,6 +7,7 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.PendingRequests;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.port.Failsafe;
 
@@ -27,6 +28,11 @@ interface SimAgent {
      * promises not to be promoted.
      */
     default Optional<Duration> accept(Failsafe.Call call) {
+        return Optional.empty();
+    }
+
+    /** Returns the WAL position that the last HA cycle observed. */
+    default Optional<Lsn> position() {
         return Optional.empty();
     }
 

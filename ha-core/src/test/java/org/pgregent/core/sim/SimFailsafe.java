@@ -9,6 +9,8 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.FailsafeView.Answer;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Failsafe;
 
@@ -23,7 +25,7 @@ final class SimFailsafe extends SimPort implements Failsafe {
     }
 
     @Override
-    public void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+    public void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Answer>> done) {
         requireAlive();
         Round round = new Round(members, call, done);
         round.send();
@@ -34,11 +36,11 @@ final class SimFailsafe extends SimPort implements Failsafe {
     private final class Round {
         private final Set<String> open;
         private final Call call;
-        private final Consumer<Map<String, Duration>> done;
-        private final Map<String, Duration> accepted = new TreeMap<>();
+        private final Consumer<Map<String, Answer>> done;
+        private final Map<String, Answer> accepted = new TreeMap<>();
         private boolean ended;
 
-        Round(FailsafeMap members, Call call, Consumer<Map<String, Duration>> done) {
+        Round(FailsafeMap members, Call call, Consumer<Map<String, Answer>> done) {
             this.open = new TreeSet<>(members.apiUrls().keySet());
             this.call = call;
             this.done = done;
@@ -56,9 +58,10 @@ final class SimFailsafe extends SimPort implements Failsafe {
         private void arrive(SimNode other) {
             Optional<Duration> binds = other.agent().flatMap(agent -> agent.accept(call));
             binds.ifPresent(time -> cluster.failsafe().accepted(other, node, time));
+            Optional<Lsn> position = other.agent().flatMap(SimAgent::position);
             if (cluster.network().open(other.index(), node.index())) {
                 process.deliver(cluster.network().latency(), () -> {
-                    binds.ifPresent(time -> accepted.put(other.name(), time));
+                    binds.ifPresent(time -> accepted.put(other.name(), new Answer(time, position)));
                     open.remove(other.name());
                     if (open.isEmpty()) {
                         end();

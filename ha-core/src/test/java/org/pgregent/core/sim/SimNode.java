@@ -222,12 +222,14 @@ final class SimNode {
         SimAgent running = cluster.agentFactory().make(local(), ports);
         agent = Optional.of(running);
         SimThread thread = cluster.scheduler().current();
+        CycleRate rate = new CycleRate();
         while (running.exitReason().isEmpty()) {
             wakeRequested = false;
             cycleBegan = cluster.scheduler().now();
             Duration sleep = running.step();
             cycleBegan = Long.MAX_VALUE;
             recordReason(running.reason());
+            rate.count(this, running.reason());
             running.voluntaryAction().ifPresent(action -> Availability.check(this, action));
             running.rule().ifPresent(cluster.rulesThatDecided()::add);
             cluster.decisions().add(name(), running.action());

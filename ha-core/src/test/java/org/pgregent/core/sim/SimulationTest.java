@@ -12,20 +12,20 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.pgregent.core.decide.Rule;
-import org.pgregent.core.rules.RuleBook;
 
 /**
- * Runs the production agent with 600 seeds, each with ten simulated minutes of faults. {@code bin/simulate} runs any
+ * Runs the production agent with 100 seeds, each with ten simulated minutes of faults. {@code bin/simulate} runs any
  * number of seeds.
  */
+@Tag("simulator")
 class SimulationTest {
 
-    private static final int SEEDS = 600;
+    static final int SEEDS = 100;
     private static final int SAMPLE = 12;
-    private static final long SECOND = 1_000_000_000L;
+
+    private static Set<String> firstRules;
 
     static Simulation of(long seed) {
         return Simulation.of(seed)
@@ -35,70 +35,45 @@ class SimulationTest {
 
     @Test
     void invariantsHoldUnderRandomFaultsAndTheClusterRecovers() {
+        rulesOfTheFirstSeeds();
+    }
+
+    /** Runs the first seeds, once per JVM. */
+    static synchronized Set<String> rulesOfTheFirstSeeds() {
+        if (firstRules == null) {
+            firstRules = assertPasses(1, SEEDS);
+        }
+        return firstRules;
+    }
+
+    /** Runs the seeds, and returns the rules that made a decision. */
+    static Set<String> assertPasses(int first, int seeds) {
         long[] sums = new long[6];
-        Set<String> decided = new TreeSet<>(rulesWhenTheGuardMissesARenewal());
-        Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run()).untilFirstFailure(1, SEEDS, result -> {
-            sums[0] += result.leaders();
-            sums[1] += result.acknowledged();
-            sums[2] += result.handOvers();
-            sums[3] += result.handedOver();
-            sums[4] += result.restarted();
-            sums[5] += result.reinits();
-            decided.addAll(result.rules());
-        });
+        Set<String> decided = new TreeSet<>();
+        Optional<Simulation.Result> failed = new Runs(2, seed -> of(seed).run())
+                .untilFirstFailure(first, seeds, result -> {
+                    sums[0] += result.leaders();
+                    sums[1] += result.acknowledged();
+                    sums[2] += result.handOvers();
+                    sums[3] += result.handedOver();
+                    sums[4] += result.restarted();
+                    sums[5] += result.reinits();
+                    decided.addAll(result.rules());
+                });
         assertThat(failed).as(() -> failed.orElseThrow().report(60)).isEmpty();
         assertThat(sums[0])
                 .as("leader changes; too few mean that the faults have no effect")
-                .isGreaterThan(SEEDS);
+                .isGreaterThan(seeds);
         assertThat(sums[1])
                 .as("acknowledged writes; too few mean that data loss would go unnoticed")
-                .isGreaterThan(SEEDS * 1000L);
-        assertThat(sums[2]).as("requested switchovers and failovers").isGreaterThan(SEEDS);
-        assertThat(sums[4]).as("requested restarts").isGreaterThan(SEEDS);
-        assertThat(sums[5]).as("requested reinits").isGreaterThan(SEEDS / 5);
+                .isGreaterThan(seeds * 1000L);
+        assertThat(sums[2]).as("requested switchovers and failovers").isGreaterThan(seeds);
+        assertThat(sums[4]).as("requested restarts").isGreaterThan(seeds);
+        assertThat(sums[5]).as("requested reinits").isGreaterThan(seeds / 5);
         assertThat(sums[3])
                 .as("completed switchovers and failovers, out of " + sums[2])
                 .isGreaterThan(sums[2] * 9 / 10);
-        assertEveryRuleDecided(decided);
-    }
-
-    /** The guard misses a deadline just before a DCS outage. Random faults produce this too rarely for 600 seeds. */
-    private static Set<String> rulesWhenTheGuardMissesARenewal() {
-        AtomicLong missedAt = new AtomicLong();
-        Mutant misses = Mutant.ports(
-                "misses-renewal",
-                "",
-                "",
-                (node, ports) -> Wrappers.with(ports, new Wrappers.ForwardingGuard(ports.guard()) {
-                    @Override
-                    public boolean arm(long deadlineNanos, Duration killMargin, Duration timeout) {
-                        long now = node.cluster().scheduler().now();
-                        if (now > 60 * SECOND && missedAt.compareAndSet(0, now)) {
-                            SimNetwork network = node.cluster().network();
-                            network.cut(node.index(), network.dcs(), now + 30 * SECOND);
-                        }
-                        return now - missedAt.get() > SECOND && super.arm(deadlineNanos, killMargin, timeout);
-                    }
-                }));
-        SimCluster cluster = new SimCluster(Setup.quiet(1, 30, 10, 10, 0), RealAgent::new, misses, false);
-        try {
-            cluster.begin();
-            cluster.scheduler().runUntil(71 * SECOND);
-            cluster.scheduler().runUntil(missedAt.get() + 22 * SECOND);
-            assertThat(cluster.primary())
-                    .as("the primary after the guard's former deadline")
-                    .isPresent();
-            return cluster.rulesThatDecided();
-        } finally {
-            cluster.scheduler().close();
-        }
-    }
-
-    private static void assertEveryRuleDecided(Set<String> decided) {
-        assertThat(RuleBook.RULES)
-                .extracting(Rule::sentence)
-                .as("every decision rule applied in one of %d seeds", SEEDS)
-                .allMatch(decided::contains);
+        return decided;
     }
 
     /**

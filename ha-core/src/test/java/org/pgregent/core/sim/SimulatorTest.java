@@ -6,9 +6,11 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.Set;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests the simulator with a simple agent whose behaviour is known. */
+@Tag("simulator")
 class SimulatorTest {
 
     private static Simulation toy(long seed, boolean careful, Set<Fault> faults) {

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
@@ -16,6 +17,7 @@ import org.pgregent.dcs.spi.WriteResult;
 /**
  * Tests situations in which the requested candidate or the most advanced standby correctly does not become the leader.
  */
+@Tag("simulator")
 class SkippedCandidateTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -20,6 +21,7 @@ import org.pgregent.dcs.spi.WriteResult;
  * Tests a cluster whose DCS answers every request slowly for over ten minutes. Renewing a lease takes two round trips
  * to the DCS, so it is delayed twice.
  */
+@Tag("simulator")
 class SlowDcsTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * A standby with a large replay backlog takes a long time to become primary. Cancelling its promotion would not help,
  * because the other standbys would take just as long.
  */
+@Tag("simulator")
 class SlowPromotionTest {
 
     private static final long SECOND = 1_000_000_000L;

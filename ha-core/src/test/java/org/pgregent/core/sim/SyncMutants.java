@@ -412,7 +412,7 @@ final class SyncMutants {
             Function<Situation, Optional<Decision>> wrong,
             UnaryOperator<Situation> view) {
         Rule production = Rule.rule("the production rules", s -> {
-            Situation seen = view.apply(s);
+            Situation seen = withSameConfigurationState(s, view.apply(s));
             return RuleBook.RULES.stream()
                     .filter(rule -> rule.inPause() || !s.paused())
                     .flatMap(rule -> rule.applies().apply(seen).stream())
@@ -420,6 +420,21 @@ final class SyncMutants {
         });
         return new RealAgent(
                 MutantAgents.withRules(local, ports, List.of(Rule.rule("the mutant's rule", wrong), production)));
+    }
+
+    /**
+     * The agent applies the real settings, whatever the rules see. If the altered ones counted as not yet applied, the
+     * rules would apply them again in every HA cycle.
+     */
+    private static Situation withSameConfigurationState(Situation real, Situation seen) {
+        return seen.equals(real)
+                        || !wantedConfiguration(real).equals(real.postgres().configuration())
+                ? seen
+                : with(seen, "node.postgres.configuration", wantedConfiguration(seen));
+    }
+
+    private static Optional<String> wantedConfiguration(Situation s) {
+        return Optional.of(s.settings().postgresIn(s.cluster(), s.node()).fingerprint());
     }
 
     /**

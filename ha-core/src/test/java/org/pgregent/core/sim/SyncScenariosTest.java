@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.TestFactory;
  * Tests the deliberate bugs (mutants) in synchronous mode that few random seeds expose. Each has a scenario that the
  * real agent passes and in which the faulty agent violates an invariant.
  */
+@Tag("simulator")
 class SyncScenariosTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -3,9 +3,11 @@ package org.pgregent.core.sim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests nodes whose agent cannot read the data directory for a while. */
+@Tag("simulator")
 class UnreadableDataDirectoryTest {
 
     private static final long SECOND = 1_000_000_000L;

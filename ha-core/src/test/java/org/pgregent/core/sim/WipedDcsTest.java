@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
@@ -14,6 +15,7 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.WriteResult;
 
 /** The DCS loses its data or the leader's keys, in synchronous mode. */
+@Tag("simulator")
 class WipedDcsTest {
 
     private static final long SECOND = 1_000_000_000L;

@@ -20,6 +20,9 @@ public final class FailsafeApi {
     /** The header with the responder's name, so that the primary can check that the intended member answered. */
     public static final String MEMBER_HEADER = "Regent-Member";
 
+    /** The header with the responder's WAL position, in bytes. */
+    public static final String POSITION_HEADER = "lsn";
+
     private FailsafeApi() {}
 
     public static String member(String scope, String name) {
@@ -42,7 +45,7 @@ public final class FailsafeApi {
             case ACCEPTED ->
                 Reply.text(200, ACCEPTED)
                         .with(Map.of(
-                                "lsn",
+                                POSITION_HEADER,
                                 Long.toString(node.position().bytes()),
                                 MEMBER_HEADER,
                                 node.member(),

@@ -14,6 +14,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.FailsafeView.Answer;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Failsafe;
@@ -76,13 +78,13 @@ public final class HttpFailsafe implements Failsafe {
     }
 
     @Override
-    public void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Duration>> done) {
+    public void sendToMembers(FailsafeMap members, Call call, Duration timeout, Consumer<Map<String, Answer>> done) {
         String body = body(call);
-        Map<String, Duration> accepted = new ConcurrentHashMap<>();
+        Map<String, Answer> accepted = new ConcurrentHashMap<>();
         CompletableFuture<?>[] answers = members.apiUrls().entrySet().stream()
                 .filter(m -> hasItsOwnAddress(m.getKey(), m.getValue(), members))
                 .map(m -> sendTo(m.getKey(), m.getValue(), body, timeout)
-                        .thenAccept(ttl -> ttl.ifPresent(time -> accepted.put(m.getKey(), time))))
+                        .thenAccept(answer -> answer.ifPresent(given -> accepted.put(m.getKey(), given))))
                 .toArray(CompletableFuture<?>[]::new);
         CompletableFuture.allOf(answers).thenRun(() -> done.accept(Map.copyOf(accepted)));
     }
@@ -109,13 +111,13 @@ public final class HttpFailsafe implements Failsafe {
     }
 
     /** Sends the request to one member and retries once. A failure yields an empty result, not an exception. */
-    private CompletableFuture<Optional<Duration>> sendTo(String name, String apiUrl, String body, Duration timeout) {
+    private CompletableFuture<Optional<Answer>> sendTo(String name, String apiUrl, String body, Duration timeout) {
         String url = apiUrl.replaceFirst("(/patroni)?/?$", "/failsafe");
         return peers.post(url, body, credentials, timeout)
                 .exceptionallyCompose(first -> peers.post(url, body, credentials, timeout))
                 .thenApply(response -> {
                     LOG.info("Got response from {} {}: {}", name, apiUrl, response.body());
-                    return isFrom(name, response) ? acceptanceTtl(response) : Optional.<Duration>empty();
+                    return isFrom(name, response) ? acceptance(response) : Optional.<Answer>empty();
                 })
                 .exceptionally(failure -> {
                     LOG.warn("Request failed to {}: POST {} ({})", name, url, HttpPeers.reason(failure));
@@ -123,15 +125,20 @@ public final class HttpFailsafe implements Failsafe {
                 });
     }
 
-    /** Returns how long the member promises not to become leader, or empty if it rejected the request. */
-    private static Optional<Duration> acceptanceTtl(HttpResponse<String> response) {
+    /** Returns empty if the member rejected the request. */
+    private static Optional<Answer> acceptance(HttpResponse<String> response) {
         if (response.statusCode() != 200 || !response.body().equals(FailsafeApi.ACCEPTED)) {
             return Optional.empty();
         }
         long seconds = response.headers()
                 .firstValueAsLong(FailsafeApi.TTL_HEADER)
                 .orElse(Settings.CONTRACT_SHORTEST_TTL.toSeconds());
-        return seconds > 0 ? Optional.of(Duration.ofSeconds(seconds)) : Optional.empty();
+        // The position only frees WAL, so a member that sends none, or nonsense, has still accepted.
+        Optional<Lsn> position = response.headers()
+                .firstValue(FailsafeApi.POSITION_HEADER)
+                .filter(text -> text.matches("[1-9]\\d{0,17}"))
+                .map(text -> new Lsn(Long.parseLong(text)));
+        return seconds > 0 ? Optional.of(new Answer(Duration.ofSeconds(seconds), position)) : Optional.empty();
     }
 
     private static String body(Call call) {

@@ -17,6 +17,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.FailsafeView.Answer;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Failsafe;
 import org.pgregent.launcher.rest.FailsafeApi;
@@ -60,7 +61,7 @@ class HttpFailsafeTest {
         server.start();
         try {
             String url = "http://127.0.0.1:" + server.getAddress().getPort() + "/patroni";
-            CompletableFuture<Map<String, Duration>> done = new CompletableFuture<>();
+            CompletableFuture<Map<String, Answer>> done = new CompletableFuture<>();
             HttpPeers peers = new HttpPeers(RestFixture.config(
                             "127.0.0.1", 1, RestFixture.accessRules(Optional.empty(), false), Optional.empty())
                     .outgoing());
