@@ -96,9 +96,11 @@
     </errorprone.checks>
     <!-- Most unit tests end before the optimising compiler would pay off. -->
     <test.jvm>-XX:TieredStopAtLevel=1</test.jvm>
-    <it.excludedGroups>long</it.excludedGroups>
+    <it.excludedGroups>release</it.excludedGroups>
     <it.java>${java.home}/bin/java</it.java>
     <skipUnitTests>${skipTests}</skipUnitTests>
+    <!-- Unlike maven.test.skip, this still creates the test jars, without which Maven cannot resolve the modules. -->
+    <skipTestCompilation>false</skipTestCompilation>
   </properties>
 
   <dependencyManagement>
@@ -426,7 +428,7 @@
       <artifactId>jspecify</artifactId>
       <scope>provided</scope>
     </dependency>
-    <!-- bin/test runs each integration test class with the console launcher. -->
+    <!-- bin/test runs the tests with the console launcher. -->
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-console</artifactId>
@@ -518,27 +520,12 @@
           <artifactId>maven-compiler-plugin</artifactId>
           <version>3.14.1</version>
           <configuration>
-            <annotationProcessorPaths>
-              <path>
-                <groupId>com.google.errorprone</groupId>
-                <artifactId>error_prone_core</artifactId>
-                <version>${errorprone.version}</version>
-              </path>
-              <path>
-                <groupId>com.uber.nullaway</groupId>
-                <artifactId>nullaway</artifactId>
-                <version>${nullaway.version}</version>
-              </path>
-            </annotationProcessorPaths>
             <compilerArgs>
               <arg>-Xlint:all,-processing,-serial,-classfile,-options</arg>
               <arg>-Werror</arg>
               <arg>-parameters</arg>
-              <arg>-XDcompilePolicy=simple</arg>
-              <arg>--should-stop=ifError=FLOW</arg>
               <!-- Linking an invokedynamic concatenation takes milliseconds, and a failover runs most of its code for the first time. -->
               <arg>-XDstringConcat=inline</arg>
-              <arg>-Xplugin:ErrorProne ${errorprone.checks} -XepOpt:NullAway:OnlyNullMarked=true -Xep:NullAway:ERROR</arg>
             </compilerArgs>
             <showWarnings>true</showWarnings>
           </configuration>
@@ -546,15 +533,7 @@
             <execution>
               <id>default-testCompile</id>
               <configuration>
-                <!-- Tests may pass null on purpose, so NullAway is off. -->
-                <compilerArgs combine.self="override">
-                  <arg>-Xlint:all,-processing,-serial,-classfile,-options</arg>
-                  <arg>-Werror</arg>
-                  <arg>-parameters</arg>
-                  <arg>-XDcompilePolicy=simple</arg>
-                  <arg>--should-stop=ifError=FLOW</arg>
-                  <arg>-Xplugin:ErrorProne ${errorprone.checks} -Xep:NullAway:OFF</arg>
-                </compilerArgs>
+                <skip>${skipTestCompilation}</skip>
               </configuration>
             </execution>
           </executions>
@@ -576,7 +555,7 @@
                 <outputFile>${project.build.directory}/classpath.txt</outputFile>
               </configuration>
             </execution>
-            <!-- For bin/test, which runs the integration tests itself. -->
+            <!-- For bin/test, which runs the tests itself. -->
             <execution>
               <id>test-classpath</id>
               <phase>package</phase>
@@ -702,6 +681,76 @@
 
   <profiles>
     <profile>
+      <!-- Error Prone and NullAway, which more than double the time of a compilation. -->
+      <id>lint</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-clean-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- The compiler would not check the classes of an earlier build again. -->
+                <id>discard-unchecked-classes</id>
+                <phase>initialize</phase>
+                <goals>
+                  <goal>clean</goal>
+                </goals>
+                <configuration>
+                  <excludeDefaultDirectories>true</excludeDefaultDirectories>
+                  <filesets combine.self="override">
+                    <fileset>
+                      <directory>${project.build.outputDirectory}</directory>
+                    </fileset>
+                    <fileset>
+                      <directory>${project.build.testOutputDirectory}</directory>
+                    </fileset>
+                  </filesets>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <configuration>
+              <annotationProcessorPaths>
+                <path>
+                  <groupId>com.google.errorprone</groupId>
+                  <artifactId>error_prone_core</artifactId>
+                  <version>${errorprone.version}</version>
+                </path>
+                <path>
+                  <groupId>com.uber.nullaway</groupId>
+                  <artifactId>nullaway</artifactId>
+                  <version>${nullaway.version}</version>
+                </path>
+              </annotationProcessorPaths>
+              <compilerArgs combine.children="append">
+                <arg>-XDcompilePolicy=simple</arg>
+                <arg>--should-stop=ifError=FLOW</arg>
+              </compilerArgs>
+            </configuration>
+            <executions>
+              <execution>
+                <id>default-compile</id>
+                <configuration>
+                  <compilerArgument>-Xplugin:ErrorProne ${errorprone.checks} -XepOpt:NullAway:OnlyNullMarked=true -Xep:NullAway:ERROR</compilerArgument>
+                </configuration>
+              </execution>
+              <execution>
+                <id>default-testCompile</id>
+                <configuration>
+                  <!-- Tests may pass null on purpose, so NullAway is off. -->
+                  <compilerArgument>-Xplugin:ErrorProne ${errorprone.checks} -Xep:NullAway:OFF</compilerArgument>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- The Debian package; its plugin is fetched only with this profile. -->
       <id>deb</id>
       <modules>
@@ -743,7 +792,7 @@
       </build>
     </profile>
     <profile>
-      <!-- With -Dit.test=NAME, only that test runs, even if it is tagged as long. -->
+      <!-- With -Dit.test=NAME, only that test runs, even if it has the tag release. -->
       <id>named-it</id>
       <activation>
         <property>

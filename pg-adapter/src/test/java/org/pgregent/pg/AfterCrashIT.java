@@ -34,7 +34,7 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.config.LocalSql;
 
 /** Tests that PostgreSQL recovers from the states in which a crash or power failure leaves the data directory. */
-@Tag("long")
+@Tag("versions")
 class AfterCrashIT {
 
     @TempDir

@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestInstance.Lifecycle;
@@ -37,6 +38,8 @@ import org.slf4j.LoggerFactory;
  * Applies settings to a real server whose configuration files are outside the data directory, and whose main file is
  * server.conf instead of postgresql.conf.
  */
+@Tag("ci")
+@Tag("versions")
 @TestInstance(Lifecycle.PER_CLASS)
 class ConfigurationIT {
 

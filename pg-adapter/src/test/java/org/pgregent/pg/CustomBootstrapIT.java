@@ -35,7 +35,7 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 
 /** Tests custom bootstrap methods, post_bootstrap and custom replica creation methods with real servers. */
-@Tag("long")
+@Tag("versions")
 class CustomBootstrapIT {
 
     private static final String HEAD = "#!/bin/bash\nset -e\nfor a in \"$@\"; do case $a in"

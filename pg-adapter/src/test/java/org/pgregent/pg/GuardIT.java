@@ -14,12 +14,15 @@ import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.GuardView;
@@ -31,6 +34,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Tests the guard, the process that kills PostgreSQL when the lease expires, with a real server. */
+@Tag("ci")
 class GuardIT {
 
     private static final Logger LOG = LoggerFactory.getLogger(GuardIT.class);
@@ -122,6 +126,30 @@ class GuardIT {
         assertThat(node.guard.arm(deadline, BRIEF, LONG)).isTrue();
         await("PostgreSQL is gone", () -> node.serverProcesses().isEmpty());
         await("the deadline has passed", () -> CLOCK.monotonicNanos() > deadline);
+    }
+
+    /** The guard recognizes such a server by the titles of its processes, which differ between versions. */
+    @Test
+    @Tag("versions")
+    void aServerThatHasOnlyItsShutdownCheckpointLeftIsSpared() throws Exception {
+        PostgresSettings collecting =
+                new PostgresSettings(new TreeMap<>(Map.of("logging_collector", "on")), Map.of(), List.of());
+        node.postgres.initialize(collecting, LONG);
+        node.postgres.startPrimary(collecting, LONG);
+        node.guard.ensure(LONG);
+        String checkpointer = "SELECT max(pid) FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
+        PgFixture.signal("STOP", Long.parseLong(node.query(checkpointer)));
+        PgFixture.signal("INT", node.postmasterPid());
+        await("the other processes have exited", () -> node.serverProcesses().stream()
+                .noneMatch(process ->
+                        ProcFs.title(process.pid()).matches("(?s)postgres: .*(writer|launcher|127.0.0.1).*")));
+
+        arm(in(MARGIN.plusSeconds(1)));
+
+        await("the server has exited", () -> node.serverProcesses().isEmpty());
+        await("the guard has logged its action", () -> Files.readString(guardFile("guard.log"))
+                .contains("deadline "));
+        assertThat(guardFile("guard.log")).content().contains("may finish its shutdown");
     }
 
     @Test

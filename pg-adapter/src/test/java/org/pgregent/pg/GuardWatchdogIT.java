@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -23,6 +24,7 @@ import org.pgregent.pg.process.BootClock;
 import org.pgregent.pg.process.ProcFs;
 
 /** Tests how the guard process drives the watchdog. A pipe stands in for the watchdog device. */
+@Tag("ci")
 class GuardWatchdogIT {
 
     private static final BootClock CLOCK = new BootClock();

@@ -26,7 +26,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.DataDirectory;
 
 /** If pg_rewind is killed midway, the data directory is inconsistent and PostgreSQL must not be started on it. */
-@Tag("long")
+@Tag("versions")
 class InterruptedRewindIT {
 
     @TempDir

@@ -28,6 +28,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.Lsn;
@@ -43,6 +44,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.ConnectionsTest;
 import org.pgregent.pg.config.LocalSql;
@@ -54,6 +56,8 @@ import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
 
 /** Tests {@link PgPostgres} with real PostgreSQL servers. */
+@Tag("ci")
+@Tag("versions")
 class PgPostgresIT {
 
     @TempDir
@@ -104,6 +108,27 @@ class PgPostgresIT {
     private static void awaitReplayed(PgFixture source, PgFixture standby) throws Exception {
         Lsn written = source.view().wal().position().orElseThrow();
         await("replayed", () -> standby.view().wal().replayed().orElse(Lsn.ZERO).compareTo(written) >= 0);
+    }
+
+    @Test
+    void aFailedStartQuotesTheFileOfTheLoggingCollector() throws Exception {
+        a.primary().postgres.stop(StopMode.FAST, LONG);
+        Files.writeString(a.dataDir().resolve("pg_hba.conf"), "host no sense\n");
+        PostgresSettings collecting =
+                new PostgresSettings(new TreeMap<>(Map.of("logging_collector", "on")), Map.of(), List.of());
+
+        assertThatThrownBy(() -> a.postgres.startPrimary(collecting, LONG))
+                .hasMessageMatching("(?s).*FATAL: +could not load .*pg_hba.conf.*more in .*/data/log/postgresql-.*");
+    }
+
+    @Test
+    void theDefaultsAndTheCheckpointSuitTheVersion() throws Exception {
+        a.primary().postgres.checkpoint(LONG);
+
+        assertThat(a.query("SELECT setting = boot_val FROM pg_settings WHERE name = 'max_locks_per_transaction'"))
+                .isEqualTo("t");
+        String log = Files.readString(a.config.directories().stateDir().resolve("postmaster.log"));
+        assertThat(log.contains("flush-unlogged")).as(log).isEqualTo(TestedPostgres.major() >= 19);
     }
 
     @Test

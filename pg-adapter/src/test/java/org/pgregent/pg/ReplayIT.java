@@ -7,6 +7,8 @@ import static org.pgregent.pg.PgFixture.await;
 import static org.pgregent.pg.PgFixture.signal;
 
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -24,7 +26,7 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.pg.process.PgVersions;
 
 /** Tests promotion and status reporting of a standby whose WAL replay is slow, stuck or paused. */
-@Tag("long")
+@Tag("versions")
 class ReplayIT {
 
     private static final Duration STALL_TIMEOUT = Duration.ofSeconds(10);
@@ -74,6 +76,28 @@ class ReplayIT {
 
         assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(stallTimeout);
         assertThat(b.query("SELECT to_regclass('t11')")).isEqualTo("t11");
+    }
+
+    @Test
+    void promotionEndsACursorThatPinsAPageWhichReplayMustClean() throws Exception {
+        b.sql("ALTER SYSTEM SET max_standby_streaming_delay = -1");
+        b.sql("SELECT pg_reload_conf()");
+        a.sql("CREATE TABLE t WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100) AS x");
+        a.sql("DELETE FROM t WHERE x > 50");
+        a.sql("CREATE TABLE deleted ()");
+        await("the deletion is replayed", () -> b.query("SELECT to_regclass('deleted')") != null);
+        try (Connection reader = b.connect();
+                Statement cursor = reader.createStatement()) {
+            cursor.execute("BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c");
+            a.sql("VACUUM t");
+            String waiting =
+                    "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event LIKE 'Buffer%'";
+            await("replay waits for the pin", () -> b.query(waiting).equals("1"));
+            a.postgres.stop(StopMode.IMMEDIATE, LONG);
+
+            b.postgres.promote(new Timeline(1), STALL_TIMEOUT);
+        }
+        assertThat(b.query("SELECT pg_is_in_recovery()")).isEqualTo("f");
     }
 
     @Test

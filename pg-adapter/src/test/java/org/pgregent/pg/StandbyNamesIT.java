@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,6 +31,8 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 
 /** Tests the adapter's support for synchronous replication with real PostgreSQL servers. */
+@Tag("ci")
+@Tag("versions")
 @Timeout(600)
 class StandbyNamesIT {
 

@@ -31,7 +31,7 @@ import org.postgresql.jdbc.PgStatement;
 import org.postgresql.util.PGobject;
 
 /** Tests what a connection of the JDBC library keeps and reports when it loses its session. */
-@Tag("long")
+@Tag("clients")
 @Timeout(600)
 @SuppressWarnings("try")
 class JdbcSessionsIT {

@@ -20,7 +20,8 @@ import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.launcher.scratch.LocalProcesses;
 
-@Tag("long")
+@Tag("embedding")
+@Tag("clients")
 @Timeout(600)
 class RegentClusterIT {
 

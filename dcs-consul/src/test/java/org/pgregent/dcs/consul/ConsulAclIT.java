@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -26,7 +25,6 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Service;
 
 /** Tests the client against a Consul server with ACLs enabled, which rejects every request without a valid token. */
-@Tag("long")
 @Timeout(120)
 class ConsulAclIT {
 

@@ -6,12 +6,15 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 
 /** Runs the DCS contract tests against a cluster of three Consul servers. */
+@Tag("ci")
+@Tag("dcs")
 class ConsulContractIT extends DcsContract {
 
     @TempDir

@@ -16,7 +16,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -32,7 +31,6 @@ import org.pgregent.dcs.spi.WriteResult;
  * Measures when Consul sessions actually expire (see ADR 8), and checks that a Consul server without a quorum never
  * confirms a lease renewal.
  */
-@Tag("long")
 @Timeout(600)
 class ConsulExpiryIT {
 

@@ -18,7 +18,6 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -36,7 +35,6 @@ import org.pgregent.dcs.testkit.TcpProxy;
  * Tests network faults with a TCP proxy between the client and a Consul server: resets, lost data, delays and
  * half-closed connections.
  */
-@Tag("long")
 @Timeout(180)
 class ConsulFaultsIT {
 

@@ -19,7 +19,8 @@ import org.pgregent.dcs.testkit.TcpProxy;
 import org.testcontainers.containers.GenericContainer;
 
 /** Runs the DCS contract tests against Consul in a {@link Docker} container. */
-@Tag("long")
+@Tag("release")
+@Tag("dcs")
 class ConsulInContainersIT extends DcsContract {
 
     private static final int PORT = 8500;

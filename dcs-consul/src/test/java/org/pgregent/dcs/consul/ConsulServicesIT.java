@@ -17,7 +17,6 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -29,7 +28,6 @@ import org.pgregent.dcs.spi.Service;
 import org.pgregent.dcs.spi.ServiceRegistry;
 
 /** Checks what the agent registers in Consul: services with their checks, and sessions. */
-@Tag("long")
 @Timeout(120)
 class ConsulServicesIT {
 

@@ -30,7 +30,7 @@ import org.pgregent.dcs.testkit.TestCertificates.Issued;
  * Tests TLS against two Consul servers. One has a matching certificate and requires client certificates; the other has
  * a certificate for a different host name.
  */
-@Tag("long")
+@Tag("dcs")
 @Timeout(180)
 class ConsulTlsIT {
 

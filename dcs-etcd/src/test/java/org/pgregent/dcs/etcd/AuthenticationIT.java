@@ -11,7 +11,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsRefusedException;
@@ -23,7 +22,6 @@ import org.pgregent.dcs.spi.Watch;
  * Tests the client against an etcd server that requires authentication and whose tokens expire after a few idle
  * seconds.
  */
-@Tag("long")
 class AuthenticationIT {
 
     /**

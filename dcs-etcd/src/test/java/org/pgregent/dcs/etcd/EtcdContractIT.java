@@ -7,6 +7,7 @@ import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.testkit.DcsContract;
@@ -14,6 +15,8 @@ import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests against a cluster of three etcd servers. */
+@Tag("ci")
+@Tag("dcs")
 class EtcdContractIT extends DcsContract {
 
     @Override

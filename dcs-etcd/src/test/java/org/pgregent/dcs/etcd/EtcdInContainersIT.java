@@ -17,7 +17,8 @@ import org.pgregent.dcs.testkit.Docker;
 import org.testcontainers.containers.GenericContainer;
 
 /** Runs the DCS contract tests against etcd in Docker containers. */
-@Tag("long")
+@Tag("release")
+@Tag("dcs")
 class EtcdInContainersIT extends DcsContractInContainers {
 
     @Override

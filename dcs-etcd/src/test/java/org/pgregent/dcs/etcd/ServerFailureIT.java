@@ -23,7 +23,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
@@ -38,7 +37,6 @@ import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.ServerProcess;
 
 /** Tests the client against a three-server etcd cluster in which one server fails in various ways. */
-@Tag("long")
 class ServerFailureIT {
 
     private static final Duration SHORT = Duration.ofSeconds(2);

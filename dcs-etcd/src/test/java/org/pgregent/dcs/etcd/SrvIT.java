@@ -13,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -22,7 +21,6 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.FreePorts;
 
 /** Tests the discovery of etcd servers through DNS SRV records, using a stub DNS server. */
-@Tag("long")
 class SrvIT {
 
     private static EtcdServer server;

@@ -33,7 +33,7 @@ import org.pgregent.dcs.testkit.TestCertificates.Issued;
  * Tests TLS against an etcd server that requires client certificates. The server certificate is valid only for
  * 127.0.0.1.
  */
-@Tag("long")
+@Tag("dcs")
 class TlsIT {
 
     @TempDir

@@ -12,6 +12,7 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -22,6 +23,7 @@ import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.FreePorts;
 
 /** Tests the {@code etcd} section against a server that also holds v2 keys, as Patroni writes them with that section. */
+@Tag("ci")
 class V2KeysIT {
 
     private static Dcs connect(String section, Map<String, Object> settings) throws DcsException {

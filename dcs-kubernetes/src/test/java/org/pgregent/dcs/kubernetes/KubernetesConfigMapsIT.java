@@ -3,7 +3,9 @@ package org.pgregent.dcs.kubernetes;
 import org.junit.jupiter.api.Tag;
 
 /** Runs the DCS contract tests with ConfigMaps instead of Endpoints. */
-@Tag("long")
+@Tag("ci")
+@Tag("dcs")
+@Tag("kubernetes")
 class KubernetesConfigMapsIT extends KubernetesContractIT {
 
     @Override

@@ -8,6 +8,7 @@ import java.util.HashSet;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
@@ -15,6 +16,9 @@ import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests against a real Kubernetes API server, storing the keys in Endpoints objects. */
+@Tag("ci")
+@Tag("dcs")
+@Tag("kubernetes")
 class KubernetesContractIT extends DcsContract {
 
     @TempDir

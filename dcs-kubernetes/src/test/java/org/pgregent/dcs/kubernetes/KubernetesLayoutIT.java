@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -24,6 +25,9 @@ import org.pgregent.dcs.spi.WriteResult;
  * Tests that keys are stored in Kubernetes objects as Patroni stores them, and how the client handles changes by
  * Patroni, kubectl and the kubelet. Extends {@link KubernetesFaults} so that both share one API server.
  */
+@Tag("ci")
+@Tag("dcs")
+@Tag("kubernetes")
 class KubernetesLayoutIT extends KubernetesFaults {
 
     @Test

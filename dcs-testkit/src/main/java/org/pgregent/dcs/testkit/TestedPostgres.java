@@ -1,10 +1,12 @@
 package org.pgregent.dcs.testkit;
 
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
@@ -13,7 +15,7 @@ import java.util.stream.Stream;
 public final class TestedPostgres {
 
     /** All major versions that docs/agent.md lists as supported. */
-    public static final List<Integer> VERSIONS = List.of(13, 14, 15, 16, 17, 18);
+    public static final List<Integer> VERSIONS = List.of(13, 14, 15, 16, 17, 18, 19);
 
     private TestedPostgres() {}
 
@@ -38,18 +40,18 @@ public final class TestedPostgres {
                         "PostgreSQL is not installed; bin/test installs what the tests need"));
     }
 
-    /**
-     * Returns the bin directory of a major version, as installed by Debian, PGDG or {@code bin/dev/install-test-tools
-     * --postgres}.
-     */
-    public static Optional<Path> binDir(int major) {
-        return Stream.of(
-                        "/usr/lib/postgresql/" + major + "/bin",
-                        "/usr/pgsql-" + major + "/bin",
-                        "/var/cache/pgregent/postgresql/" + major + "/bin")
-                .map(Path::of)
-                .filter(TestedPostgres::hasPrograms)
-                .findFirst();
+    /** Returns the major version of the programs in {@link #binDir}. */
+    public static int major() throws IOException {
+        Process postgres = new ProcessBuilder(binDir().resolve("postgres").toString(), "--version").start();
+        try (InputStream output = postgres.getInputStream()) {
+            String version = new String(output.readAllBytes(), StandardCharsets.UTF_8);
+            return Integer.parseInt(version.replaceFirst("(?s)\\D*(\\d+).*", "$1"));
+        }
+    }
+
+    /** Returns PgBouncer or HAProxy: from the directory {@code pgregent.tools} if that is set, else from /usr/sbin. */
+    public static Path tool(String name) {
+        return Path.of(System.getProperty("pgregent.tools", "/usr/sbin"), name);
     }
 
     private static boolean hasPrograms(Path directory) {

@@ -6,7 +6,8 @@ import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 
 /** Runs the DCS contract tests against three external ZooKeeper servers from the Debian package. */
-@Tag("long")
+@Tag("ci")
+@Tag("dcs")
 class ExternalZooKeeperContractIT extends DcsContract {
 
     @Override

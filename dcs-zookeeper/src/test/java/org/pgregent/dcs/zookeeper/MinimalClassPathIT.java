@@ -17,7 +17,7 @@ import org.pgregent.dcs.testkit.TestCertificates;
  * Checks that TLS works with only this module's runtime dependencies. ZooKeeper does not declare all Netty modules that
  * TLS needs. In the full distribution another DCS client happens to supply them, but this module must not rely on that.
  */
-@Tag("long")
+@Tag("packaging")
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class MinimalClassPathIT {
 

@@ -11,7 +11,8 @@ import org.pgregent.dcs.testkit.TestCertificates;
  * Runs the DCS contract tests against one ZooKeeper server from the Debian package, with TLS, client certificates, a
  * chroot and ACLs.
  */
-@Tag("long")
+@Tag("ci")
+@Tag("dcs")
 class TlsZooKeeperContractIT extends DcsContract {
 
     @Override

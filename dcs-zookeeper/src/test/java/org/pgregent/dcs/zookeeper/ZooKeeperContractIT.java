@@ -5,12 +5,15 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.Optional;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
 /** Runs the DCS contract tests against three embedded ZooKeeper servers with a shared secret. */
+@Tag("ci")
+@Tag("dcs")
 class ZooKeeperContractIT extends DcsContract {
 
     @Override

@@ -23,7 +23,8 @@ import org.testcontainers.containers.GenericContainer;
 import org.testcontainers.images.builder.Transferable;
 
 /** Runs the DCS contract tests against ZooKeeper in Docker containers. */
-@Tag("long")
+@Tag("release")
+@Tag("dcs")
 class ZooKeeperInContainersIT extends DcsContractInContainers {
 
     private static final String CONFIG = """

@@ -9,6 +9,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import org.assertj.core.api.InstanceOfAssertFactories;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.TestedPostgres;
@@ -16,6 +17,8 @@ import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.security.AsUser;
 import org.pgregent.pg.config.ConnInfo;
 
+@Tag("ci")
+@Tag("config")
 class GeneratedConfigIT {
 
     private static final String START = """

@@ -11,10 +11,12 @@ import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.launcher.rest.health.Finding;
 
 /** Checks that the manual is complete and that its links work. */
+@Tag("docs")
 class ManualTest {
 
     private static final Path ROOT = Path.of("../..");

@@ -12,6 +12,7 @@ import java.time.ZoneId;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -20,6 +21,7 @@ import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests failures of the agent's own process while PostgreSQL is healthy. */
+@Tag("process")
 class AgentProcessBadDaysIT {
 
     @Test

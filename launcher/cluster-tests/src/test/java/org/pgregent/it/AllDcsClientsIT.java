@@ -30,7 +30,11 @@ import org.pgregent.launcher.process.Jvm;
  * Runs all DCS clients, the ZooKeeper server and Jetty in one process from the packaged jar, both on the build's Java
  * version and on the newest supported one.
  */
-@Tag("long")
+@Tag("dcs")
+@Tag("etcd")
+@Tag("consul")
+@Tag("zookeeper")
+@Tag("process")
 @Timeout(300)
 class AllDcsClientsIT {
 

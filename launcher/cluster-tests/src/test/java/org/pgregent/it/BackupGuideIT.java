@@ -10,7 +10,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
 /** Follows docs/backup.md. */
-@Tag("long")
+@Tag("current")
+@Tag("backup")
 @Timeout(1800)
 class BackupGuideIT {
 

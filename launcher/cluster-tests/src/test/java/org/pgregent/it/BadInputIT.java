@@ -17,7 +17,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * Tests invalid configurations. The agent must print one message that names the key or directory and the remedy, exit
  * with code 1, and change nothing.
  */
-@Tag("long")
+@Tag("config")
+@Tag("process")
 @Timeout(300)
 class BadInputIT {
 

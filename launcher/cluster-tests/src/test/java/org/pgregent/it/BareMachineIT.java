@@ -14,7 +14,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.Docker;
 
 /** Runs the README's two commands in a clone of the last commit, on a Debian system that has only git installed. */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("packaging")
 @Timeout(1800)
 class BareMachineIT {
 

@@ -17,13 +17,17 @@ import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -43,6 +47,9 @@ import org.pgregent.launcher.scratch.LocalProcesses;
  * Runs a cluster for one test, with agents from the built jar, an embedded ZooKeeper quorum and short timeouts, and
  * injects faults into it. If the test runs as root, the agents and PostgreSQL run as {@code postgres}. After
  * {@link #close} only the logs remain, in {@code target/it-logs/NAME}.
+ *
+ * <p>If the test has started writers, closing the cluster checks that there never were two primaries, and that the
+ * primary has every acknowledged row.
  */
 public final class ClusterHarness implements AutoCloseable {
 
@@ -54,12 +61,18 @@ public final class ClusterHarness implements AutoCloseable {
         ScramKeyCache.install();
     }
 
+    /** If a node's configuration is a directory, {@link #edit} changes this file in it. */
+    static final String EDITED_FILE = "test.yml";
+
     private static final String IN_RECOVERY = "SELECT pg_is_in_recovery()";
 
     private final String name;
     private final LocalCluster cluster;
-    private final AgentClient client;
     private final List<DirectWriter> writers = new ArrayList<>();
+    private final WriteAudit audit = new WriteAudit();
+    private AgentClient client;
+    private boolean writing;
+    private boolean hadTurn;
 
     /** Creates the cluster without starting it. */
     public static ClusterHarness create(String name, int size, LocalCluster.Timers timers)
@@ -70,7 +83,12 @@ public final class ClusterHarness implements AutoCloseable {
     /** Creates a cluster with one node on each of the given hosts, without starting it. */
     static ClusterHarness create(String name, List<DemoNode.Host> hosts, LocalCluster.Timers timers)
             throws IOException, InterruptedException {
-        List<Integer> ports = FreePorts.take(hosts.size() * LocalCluster.PORTS_PER_NODE);
+        return create(name, hosts, timers, FreePorts.take(hosts.size() * LocalCluster.PORTS_PER_NODE));
+    }
+
+    static ClusterHarness create(
+            String name, List<DemoNode.Host> hosts, LocalCluster.Timers timers, List<Integer> ports)
+            throws IOException, InterruptedException {
         return new ClusterHarness(
                         name,
                         LocalCluster.create(
@@ -107,6 +125,7 @@ public final class ClusterHarness implements AutoCloseable {
     /** Starts all nodes. Returns when there is a leader and all others stream; closes the cluster if that fails. */
     public ClusterHarness started() throws IOException, InterruptedException, DemoException {
         try {
+            awaitTurn();
             long began = System.nanoTime();
             cluster.startAll();
             long leaderElected = await("a leader", () -> client.leader().isPresent());
@@ -172,6 +191,11 @@ public final class ClusterHarness implements AutoCloseable {
             });
         }
         return this;
+    }
+
+    /** Makes the harness reach the agents over HTTPS. */
+    void trust(SSLContext tls) {
+        client = new AgentClient(cluster, tls);
     }
 
     /** Returns the named section of a configuration as a mutable map. */
@@ -446,14 +470,25 @@ public final class ClusterHarness implements AutoCloseable {
     // The following methods inject faults and change nodes.
 
     public void start(DemoNode node) throws IOException, InterruptedException {
+        awaitTurn();
         cluster.start(node);
     }
 
+    /** Only the first start waits, because the timing of a later one may be part of the test. */
+    void awaitTurn() throws IOException, InterruptedException {
+        if (!hadTurn) {
+            hadTurn = true;
+            StartQueue.awaitTurn();
+        }
+    }
+
     public void killAgent(DemoNode node) throws InterruptedException {
+        noteFault(node);
         cluster.killAgent(node);
     }
 
     public void killPostgres(DemoNode node) {
+        noteFault(node);
         cluster.killPostgres(node);
     }
 
@@ -462,8 +497,8 @@ public final class ClusterHarness implements AutoCloseable {
      * PostgreSQL when the lease expires) keeps running.
      */
     public void killAgentAndPostgres(DemoNode node) throws InterruptedException {
-        cluster.killAgent(node);
-        cluster.killPostgres(node);
+        killAgent(node);
+        killPostgres(node);
     }
 
     public void killGuard(DemoNode node) throws IOException, InterruptedException {
@@ -476,6 +511,7 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     public void freezeAgent(DemoNode node) throws IOException, InterruptedException {
+        noteFault(node);
         signalAgent(node, "STOP");
     }
 
@@ -484,6 +520,7 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     public void freezePostgres(DemoNode node) throws IOException, InterruptedException {
+        noteFault(node);
         NodeSignals.toPostgres(node, "STOP");
     }
 
@@ -511,21 +548,97 @@ public final class ClusterHarness implements AutoCloseable {
 
     /** Edits a node's configuration file. The change takes effect when the agent is next started or reloaded. */
     public void edit(DemoNode node, UnaryOperator<Map<String, Object>> change) throws IOException {
-        Files.writeString(node.configFile(), Json.spaced(change.apply(configuration(node))));
+        Files.writeString(editedFile(node), Json.spaced(change.apply(configuration(node))));
     }
 
     public Map<String, Object> configuration(DemoNode node) throws IOException {
-        return Json.object(Files.readString(node.configFile())).orElseThrow();
+        return Json.object(Files.readString(editedFile(node))).orElseThrow();
+    }
+
+    private static Path editedFile(DemoNode node) {
+        return Files.isDirectory(node.configFile()) ? node.configFile().resolve(EDITED_FILE) : node.configFile();
     }
 
     /**
      * Creates the test table on the leader, and starts one {@link DirectWriter} per node, which keeps trying to insert
-     * rows on that node.
+     * rows on that node. Does nothing if they have been started already.
      */
     public List<DirectWriter> startWriters() throws SQLException, InterruptedException, DemoException, IOException {
-        execute(leader(), DirectWriter.TABLE);
-        nodes().forEach(node -> writers.add(new DirectWriter(client, node)));
+        if (writers.isEmpty()) {
+            execute(leader(), DirectWriter.TABLE);
+            nodes().forEach(node -> writers.add(new DirectWriter(client, node)));
+            writing = true;
+        }
         return List.copyOf(writers);
+    }
+
+    /**
+     * Lets the next check of the writes accept that the last rows of a former primary are lost, as after an asynchronous
+     * failover. That applies only to a primary that the test kills, freezes or names in {@link #noteFault}. Any other
+     * missing row is still a failure, such as one that a switchover has lost.
+     */
+    public void allowLostTail(String why) {
+        System.out.println("A former primary may lose its last rows, because " + why);
+        audit.allowLostTail();
+    }
+
+    /** Notes that a fault is about to hit this node. The methods that kill and freeze processes call this themselves. */
+    void noteFault(DemoNode node) {
+        writers.stream().filter(writer -> writer.node().equals(node)).forEach(writer -> writer.last()
+                .ifPresent(audit::disrupt));
+    }
+
+    /** Lets the next check of the writes accept two primaries, and the loss of what the former one has written. */
+    void allowSecondPrimary(String why) {
+        System.out.println("There may be two primaries, because " + why);
+        audit.allowSecondPrimary();
+    }
+
+    /** Asserts that there never were two primaries, and that the primary has every acknowledged row. Waits for a primary. */
+    void checkWrites() throws DemoException, InterruptedException, IOException {
+        List<DirectWriter.Ack> acks =
+                writers.stream().flatMap(writer -> writer.acks().stream()).toList();
+        audit.assertOnePrimary(acks);
+        // The latest writer comes first, because a former primary that is cut off may still be running.
+        List<DemoNode> candidates = writers.stream()
+                .sorted(Comparator.comparing(
+                        writer -> -writer.last().map(DirectWriter.Ack::sent).orElse(Long.MIN_VALUE / 2)))
+                .map(DirectWriter::node)
+                .toList();
+        await(
+                "a primary on which to look for lost rows. A test that ends without one must call stopWriters earlier",
+                () -> acks.isEmpty() || candidates.stream().anyMatch(node -> checkRowsIfPrimary(node, acks)));
+    }
+
+    private boolean checkRowsIfPrimary(DemoNode node, List<DirectWriter.Ack> acks) {
+        try (Connection connection = client.connect(node);
+                Statement statement = connection.createStatement()) {
+            try (ResultSet role = statement.executeQuery(IN_RECOVERY)) {
+                if (!role.next() || role.getBoolean(1)) {
+                    return false;
+                }
+            }
+            Set<String> rows = new HashSet<>();
+            try (ResultSet row = statement.executeQuery("SELECT node, number FROM acks")) {
+                while (row.next()) {
+                    rows.add(WriteAudit.row(row.getString(1), row.getLong(2)));
+                }
+            }
+            audit.assertNoRowIsLost(acks, WriteAudit.term(node.name(), DirectWriter.postmasterOf(connection)), rows);
+            return true;
+        } catch (SQLException noAnswer) {
+            return false;
+        }
+    }
+
+    /** Stops the writers and checks their writes. {@link #close} does that, unless the test has done it. */
+    void stopWriters() throws DemoException, InterruptedException, IOException {
+        if (writing) {
+            writing = false;
+            writers.forEach(DirectWriter::stop);
+            writers.forEach(DirectWriter::close);
+            checkWrites();
+        }
     }
 
     public DirectWriter writer(DemoNode node) {
@@ -537,11 +650,19 @@ public final class ClusterHarness implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        writers.forEach(DirectWriter::close);
-        try {
-            keepLogs();
-        } finally {
-            cluster.close();
+        try (cluster) {
+            try {
+                stopWriters();
+            } finally {
+                // An orderly shutdown would hand the leader key from node to node, which takes seconds.
+                nodes().forEach(node -> cluster.agent(node).ifPresent(Process::destroyForcibly));
+                keepLogs();
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new IOException("interrupted while checking the writes", e);
+        } catch (DemoException e) {
+            throw new IOException(e);
         }
     }
 
@@ -561,7 +682,8 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     private void keepLogs() throws IOException {
-        Path kept = Files.createDirectories(Path.of("target", "it-logs", name));
+        Path kept =
+                Files.createDirectories(Path.of("target", "it-logs", System.getProperty("pgregent.variant", ""), name));
         for (DemoNode node : nodes()) {
             copy(node.log(), kept.resolve(node.name() + "-agent.log"));
             copy(node.stateDir().resolve("postmaster.log"), kept.resolve(node.name() + "-postmaster.log"));

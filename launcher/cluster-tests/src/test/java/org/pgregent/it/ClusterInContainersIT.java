@@ -42,7 +42,8 @@ import org.testcontainers.utility.MountableFile;
  * Runs a cluster in three containers. In each, the agent is PID 1 and runs PostgreSQL and an embedded ZooKeeper server.
  * The containers reach each other by host name.
  */
-@Tag("long")
+@Tag("release")
+@Tag("packaging")
 @Timeout(900)
 class ClusterInContainersIT {
 

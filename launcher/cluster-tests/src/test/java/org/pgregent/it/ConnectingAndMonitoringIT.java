@@ -32,7 +32,11 @@ import org.pgregent.launcher.scratch.Scratch;
  * Follows docs/connecting.md and docs/monitoring.md on three nodes from {@code regent init} and an application machine.
  * The tests share the cluster, and the last one loses a node. Needs root.
  */
-@Tag("long")
+@Tag("heavy")
+@Tag("current")
+@Tag("clients")
+@Tag("health")
+@Tag("setup")
 @Timeout(1200)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)

@@ -7,7 +7,8 @@ import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.consul.ConsulServer;
 
 /** Runs the cluster tests on three Consul servers. The agents connect to the first server only. */
-@Tag("long")
+@Tag("consul")
+@Tag("dcs")
 class ConsulClusterIT extends DcsClusterContract {
 
     @Override

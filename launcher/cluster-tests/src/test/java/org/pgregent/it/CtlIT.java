@@ -26,7 +26,7 @@ import org.pgregent.launcher.demo.DemoNode;
  * Runs {@code regentctl} as a separate process against a cluster, both through the DCS (with an agent's configuration
  * file) and through a member's REST API.
  */
-@Tag("long")
+@Tag("ctl")
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class CtlIT {

@@ -13,8 +13,11 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.consul.ConsulServer;
@@ -24,6 +27,11 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests a DCS that is slow or unavailable, and changes of the DCS settings. */
+@Tag("dcs")
+@Tag("etcd")
+@Tag("consul")
+@Tag("guard")
+@Execution(ExecutionMode.CONCURRENT)
 class DcsBadDaysIT {
 
     private static final LocalCluster.Timers DEFAULTS = new LocalCluster.Timers(30, 10, 10);
@@ -40,6 +48,7 @@ class DcsBadDaysIT {
             DemoNode primary = harness.leader();
             String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
 
             for (int ttl : new int[] {300, 20}) {
                 SyncSteps.patch(harness, "{\"ttl\": " + ttl + "}");
@@ -92,6 +101,7 @@ class DcsBadDaysIT {
             DemoNode primary = harness.leader();
             String started = harness.awaitValue(primary, OperationsIT.START_TIME_QUERY);
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
 
             etcd.clientProxy(0).delay(Duration.ofMillis(1100));
             harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(2L * DEFAULTS.ttl()));
@@ -119,6 +129,7 @@ class DcsBadDaysIT {
             DemoNode primary = harness.started().leader();
             DemoNode standby = harness.nodesExcept(primary).get(0);
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             harness.awaitWritesOn(primary, System.nanoTime());
 
             // Neither agent may react before the Consul agent has exited: the primary would see that its lease is gone.

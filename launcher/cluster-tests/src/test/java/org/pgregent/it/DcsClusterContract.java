@@ -77,6 +77,7 @@ abstract class DcsClusterContract {
             assertCtlOutputMatchesPatroni(harness, ctl, first);
 
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(first).acks().size() >= 50);
             harness.killAgentAndPostgres(first);
             DemoNode second = harness.awaitLeaderOtherThan(first);
@@ -208,6 +209,7 @@ abstract class DcsClusterContract {
         // running. On a slow machine the lease may expire; the old primary must then stop accepting writes before
         // another node is promoted.
         long restarted = System.nanoTime();
+        harness.noteFault(leader);
         externalDcs.restart();
         DemoNode holder = awaitWritableNode(harness, System.nanoTime() + TimeUnit.SECONDS.toNanos(20));
         System.out.printf(
@@ -224,6 +226,7 @@ abstract class DcsClusterContract {
         }
         harness.awaitAllStreaming();
 
+        harness.noteFault(holder);
         externalDcs.freeze();
         // Record the time only after all DCS servers are frozen. Until then the leader may still renew its lease, so
         // only from now on is the lease certain to expire within one ttl.

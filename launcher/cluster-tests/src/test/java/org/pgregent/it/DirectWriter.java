@@ -2,7 +2,9 @@ package org.pgregent.it;
 
 import java.sql.Connection;
 import java.sql.PreparedStatement;
+import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -41,10 +43,11 @@ public final class DirectWriter implements AutoCloseable {
     /**
      * An acknowledged insert. Both times are {@code System.nanoTime()} values.
      *
+     * @param postmaster the start time of the server that acknowledged it
      * @param sent when the insert was sent
      * @param nanos when the acknowledgement was received
      */
-    public record Ack(String node, long number, long sent, long nanos) {}
+    public record Ack(String node, String postmaster, long number, long sent, long nanos) {}
 
     DirectWriter(AgentClient client, DemoNode node) {
         this.client = client;
@@ -58,10 +61,18 @@ public final class DirectWriter implements AutoCloseable {
         while (!stopped) {
             try (Connection connection = client.connect(node);
                     PreparedStatement insert = connection.prepareStatement(INSERT)) {
-                writeUntilItFails(insert);
+                writeUntilItFails(insert, postmasterOf(connection));
             } catch (SQLException refused) {
                 pause(PAUSE_BEFORE_LOGIN_MILLIS);
             }
+        }
+    }
+
+    static String postmasterOf(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT extract(epoch FROM pg_postmaster_start_time())")) {
+            row.next();
+            return row.getString(1);
         }
     }
 
@@ -69,7 +80,7 @@ public final class DirectWriter implements AutoCloseable {
      * Inserts rows until an error other than "read-only transaction" occurs. The connection to a standby thus stays
      * open and can write as soon as the server is promoted.
      */
-    private void writeUntilItFails(PreparedStatement insert) throws SQLException {
+    private void writeUntilItFails(PreparedStatement insert, String postmaster) throws SQLException {
         while (!stopped) {
             number++;
             insert.setString(1, node.name());
@@ -77,7 +88,7 @@ public final class DirectWriter implements AutoCloseable {
             long sent = System.nanoTime();
             try {
                 insert.executeUpdate();
-                Ack ack = new Ack(node.name(), number, sent, System.nanoTime());
+                Ack ack = new Ack(node.name(), postmaster, number, sent, System.nanoTime());
                 synchronized (acks) {
                     acks.add(ack);
                 }
@@ -110,8 +121,9 @@ public final class DirectWriter implements AutoCloseable {
     }
 
     public Optional<Ack> last() {
-        List<Ack> all = acks();
-        return all.isEmpty() ? Optional.empty() : Optional.of(all.get(all.size() - 1));
+        synchronized (acks) {
+            return acks.isEmpty() ? Optional.empty() : Optional.of(acks.get(acks.size() - 1));
+        }
     }
 
     /** Returns the first acknowledgement received after the given {@code nanoTime}. */
@@ -119,9 +131,14 @@ public final class DirectWriter implements AutoCloseable {
         return acks().stream().filter(ack -> ack.nanos() - nanos > 0).findFirst();
     }
 
+    /** Lets the current insert be the last one, without waiting for it. */
+    void stop() {
+        stopped = true;
+    }
+
     @Override
     public void close() {
-        stopped = true;
+        stop();
         try {
             thread.join(TimeUnit.SECONDS.toMillis(10));
         } catch (InterruptedException e) {

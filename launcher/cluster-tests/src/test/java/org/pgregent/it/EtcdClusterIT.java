@@ -6,10 +6,14 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Runs the cluster tests on three etcd servers. */
+@Tag("ci")
+@Tag("etcd")
+@Tag("dcs")
 public class EtcdClusterIT extends DcsClusterContract {
 
     @Override

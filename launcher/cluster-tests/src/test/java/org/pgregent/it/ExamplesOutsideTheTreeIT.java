@@ -8,7 +8,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Checks that a user can copy the examples and build them with nothing but the published artifacts. */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("packaging")
 class ExamplesOutsideTheTreeIT {
 
     @Test

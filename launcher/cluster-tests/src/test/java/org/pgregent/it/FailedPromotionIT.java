@@ -7,13 +7,16 @@ import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
  * Tests promotions that hang. A promotion cannot be cancelled, so if it does not complete in time, the agent must stop
  * PostgreSQL, which could otherwise become primary at any later moment.
  */
-@Tag("long")
+@Tag("failover")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class FailedPromotionIT {
 
@@ -30,6 +33,7 @@ class FailedPromotionIT {
             DemoNode old = harness.leader();
             List<DemoNode> replicas = harness.nodesExcept(old);
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 50);
             for (DemoNode replica : replicas) {
                 NodeSignals.toPostgresChild(replica, "startup", "STOP");
@@ -68,6 +72,7 @@ class FailedPromotionIT {
             DemoNode old = harness.leader();
             List<DemoNode> replicas = harness.nodesExcept(old);
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 50);
             for (DemoNode replica : replicas) {
                 NodeSignals.toPostgresChild(replica, "startup", "STOP");

@@ -9,7 +9,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.launcher.demo.DemoNode;
 
-@Tag("long")
+@Tag("current")
+@Tag("failover")
 @Timeout(600)
 class FailoverIT {
 
@@ -24,6 +25,7 @@ class FailoverIT {
             DemoNode old = harness.leader();
             proxy.awaitRoutes(old, harness.nodesExcept(old));
             List<DirectWriter> writers = harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 100);
 
             long killed = System.nanoTime();

@@ -12,6 +12,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.ctl.CtlInProcess;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
@@ -20,7 +23,8 @@ import org.pgregent.launcher.demo.LocalCluster;
  * Tests failsafe mode with real processes. {@link PatroniCompatibilityIT} compares the REST responses with Patroni's while the
  * DCS is available.
  */
-@Tag("long")
+@Tag("failsafe")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class FailsafeIT {
 
@@ -36,6 +40,7 @@ class FailsafeIT {
         try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
                 ClusterHarness harness = cluster("failsafe", 3, dcs).started()) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             writesContinueDuringADcsOutage(harness, dcs);
             requestsAreChecked(harness);
             theLeaderDemotesIfAMemberIsUnreachable(harness, dcs);
@@ -84,6 +89,36 @@ class FailsafeIT {
                 harness.assertNoSplitBrain(patroni.node(), ours, since);
                 writesContinueDuringADcsOutage(harness, dcs);
             }
+        }
+    }
+
+    /** No other test has a cascading standby in failsafe mode. The slot would retain all WAL of the outage. */
+    @Test
+    void thePrimaryAdvancesTheSlotOfACascadingStandby() throws Exception {
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = ClusterHarness.create("failsafe-cascade", 3, TIMERS)
+                        .withDynamic("failsafe_mode", true)
+                        .withDcs("etcd3", etcd.section())) {
+            harness.edit(harness.nodes().get(1), config -> {
+                config.put("tags", Map.of("nofailover", true));
+                return config;
+            });
+            harness.edit(harness.nodes().get(2), config -> {
+                config.put("tags", Map.of("nofailover", true, "replicatefrom", "n2"));
+                return config;
+            });
+            harness.started().startWriters();
+            DemoNode primary = awaitFailsafeKey(harness);
+            String slot = "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'n3' AND NOT active";
+            harness.awaitValue(primary, slot);
+
+            etcd.freeze(0);
+            harness.awaitInLog(primary, CONTINUES_AS_LEADER);
+            harness.awaitWritesOn(primary, System.nanoTime());
+            String position = harness.awaitValue(primary, "SELECT pg_current_wal_lsn()");
+
+            harness.awaitValue(primary, slot + " AND restart_lsn >= '" + position + "'");
+            assertThat(isActive(harness, primary)).isTrue();
         }
     }
 
@@ -173,6 +208,7 @@ class FailsafeIT {
             throws Exception {
         DemoNode leader = awaitFailsafeKey(harness);
         DemoNode replica = harness.nodesExcept(leader).get(0);
+        harness.noteFault(leader);
         freeze(harness, dcs, leader);
         harness.killAgent(replica);
         long since = System.nanoTime();

@@ -7,10 +7,13 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.testkit.TestedPostgres;
 
 /** Tests a server whose files, directories or port are changed or taken by someone other than the agent. */
+@Tag("rejoin")
+@Tag("process")
 @SuppressWarnings("try")
 class FilesBadDaysIT extends SharedCluster {
     @Override
@@ -94,6 +97,7 @@ class FilesBadDaysIT extends SharedCluster {
 
     @Test
     void pgWalIsASymbolicLinkDuringRewindAndReinit() throws Exception {
+        harness.allowSecondPrimary("the operator promotes a standby");
         switchOver(primary, standby);
         awaitHealthy();
         harness.terminate(primary);
@@ -123,6 +127,8 @@ class FilesBadDaysIT extends SharedCluster {
 
     @Test
     void theDataDirectoryOfThePrimaryVanishes() throws Exception {
+        harness.noteFault(primary);
+        harness.allowLostTail("an asynchronous primary is replaced");
         long since = System.nanoTime();
 
         shell(primary, "mv data unmounted");
@@ -135,6 +141,7 @@ class FilesBadDaysIT extends SharedCluster {
 
     @Test
     void pgControlOfThePrimaryIsDamaged() throws Exception {
+        harness.allowLostTail("an asynchronous primary is replaced");
         harness.freezeAgent(primary);
         harness.killPostgres(primary);
         shell(primary, "truncate -s 0 data/global/pg_control");

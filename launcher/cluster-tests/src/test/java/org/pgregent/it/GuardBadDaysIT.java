@@ -10,9 +10,12 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WatchdogPipe;
@@ -23,6 +26,8 @@ import org.pgregent.launcher.security.AsUser;
  * Tests situations in which the guard, the process that kills PostgreSQL when the leader's lease expires, must not
  * cause an unnecessary outage.
  */
+@Tag("guard")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class GuardBadDaysIT {
 

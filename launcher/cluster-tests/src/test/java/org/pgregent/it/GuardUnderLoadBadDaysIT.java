@@ -19,6 +19,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -33,6 +34,9 @@ import org.pgregent.pg.process.BootClock;
  * PostgreSQL quickly enough that no commit succeeds after the lease expires. The test checks this time limit strictly,
  * so it must run on an otherwise idle machine. It prints the measurements quoted in docs/safety.md.
  */
+@Tag("release")
+@Tag("heavy")
+@Tag("guard")
 @Timeout(600)
 class GuardUnderLoadBadDaysIT {
 

@@ -46,6 +46,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             echo "127.0.0.1 localhost $1" >/etc/hosts
             ln -sf /mnt/program/bin/regent /mnt/program/bin/regentctl /usr/bin
             install /mnt/shared/systemctl /usr/bin
+            [ -z "$5" ] || ln -sf "$5/pgbackrest" /usr/bin
             echo booted
             read -r
             """;
@@ -103,6 +104,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             Path program = BuildArtifacts.command("regent").getParent().getParent();
             command.addAll(List.of(BOOT, "boot", name, program.toString(), directory.toString()));
             command.add(BuildArtifacts.shipped("examples").toString());
+            command.add(System.getProperty("pgregent.tools", ""));
             holder = new ProcessBuilder(command)
                     .redirectError(ProcessBuilder.Redirect.INHERIT)
                     .start();
@@ -158,6 +160,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         installTools("guides");
         Files.writeString(directory.resolve("systemctl"), SYSTEMCTL);
         onHost("install", "-d", "-m", "755", "-o", "postgres", directory.toString(), directory + "/repository");
+        StartQueue.awaitTurn();
         network = new Namespaces(3);
         for (Host host : network.hosts()) {
             machines.add(new Machine(host));

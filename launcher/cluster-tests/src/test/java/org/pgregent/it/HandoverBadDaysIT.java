@@ -13,8 +13,11 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
@@ -23,6 +26,9 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests switchovers and failovers while the leader or the candidate has a problem. */
+@Tag("switchover")
+@Tag("failover")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class HandoverBadDaysIT {
 
@@ -63,6 +69,7 @@ class HandoverBadDaysIT {
     }
 
     @Test
+    @Tag("current")
     void theDiskOfThePoolersDatabasesFileIsFull() throws Exception {
         try (ClusterHarness harness = pair("pooler-disk-full");
                 Pooler pooler = Pooler.on(harness.nodes().get(0), harness)) {
@@ -142,6 +149,7 @@ class HandoverBadDaysIT {
         try (ClusterHarness harness =
                 pair("nobody-can-lead").withDynamic("primary_start_timeout", 0).started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode standby = harness.nodesExcept(primary).get(0);
             long receiver = makeLag(harness, primary, standby);
 
@@ -214,6 +222,8 @@ class HandoverBadDaysIT {
                 .withDynamic("primary_start_timeout", onRequest ? 3600 : 10)
                 .started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
+            harness.noteFault(primary);
+            harness.allowLostTail("the asynchronous standby has stopped receiving WAL");
             DemoNode standby = harness.nodesExcept(primary).get(0);
             long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
             // PostgreSQL reads this file at every start, and has no reason to write it again after this checkpoint.
@@ -261,6 +271,8 @@ class HandoverBadDaysIT {
     void aFailoverIsPossibleAfterATablespaceWasLost() throws Exception {
         try (ClusterHarness harness = pair("lost-tablespace").started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
+            harness.noteFault(primary);
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode standby = harness.nodesExcept(primary).get(0);
             // Both servers are on one machine, so each needs the tablespace within its own data directory.
             for (DemoNode node : harness.nodes()) {
@@ -318,6 +330,7 @@ class HandoverBadDaysIT {
     void aFailoverIsCarriedOutDuringTheLeadersCrashRecovery() throws Exception {
         try (ClusterHarness harness = pair("endless-recovery").started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode standby = harness.nodesExcept(primary).get(0);
             crashIntoEndlessRecovery(harness, primary);
 
@@ -333,6 +346,7 @@ class HandoverBadDaysIT {
                 .withDynamic("primary_start_timeout", 3600)
                 .started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode standby = harness.nodesExcept(primary).get(0);
             ClusterHarness.signal("STOP", pidOf(harness, primary, "checkpointer"));
             FutureTask<String> response = new FutureTask<>(() -> failOver(harness, primary, standby));

@@ -18,6 +18,7 @@ import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -68,7 +69,7 @@ public final class Haproxy implements AutoCloseable {
     }
 
     public static Haproxy inFrontOf(ClusterHarness harness, int checkMillis) throws IOException {
-        Path program = Path.of("/usr/sbin/haproxy");
+        Path program = TestedPostgres.tool("haproxy");
         assertThat(program).as("installed by bin/dev/install-test-tools").isExecutable();
         String servers = harness.nodes().stream()
                 .map(node -> "  server %s 127.0.0.1:%d check port %d"

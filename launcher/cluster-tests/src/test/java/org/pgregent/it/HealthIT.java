@@ -31,7 +31,7 @@ import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests {@code regentctl health}, the causes in {@code history} and the rolling restart on one cluster with an embedded quorum. */
-@Tag("long")
+@Tag("health")
 @Timeout(900)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("try")

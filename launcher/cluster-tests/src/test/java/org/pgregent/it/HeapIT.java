@@ -35,7 +35,9 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.process.Jvm;
 
 /** Tests that the agent's heap of 96 MB is enough. An agent that runs out of it exits. */
-@Tag("long")
+@Tag("release")
+@Tag("process")
+@Tag("rest")
 @Timeout(1200)
 class HeapIT {
 

@@ -45,6 +45,7 @@ final class IsolatedMachine {
             mount --bind . /run/machine
             install -m 755 systemctl bin
             ln -s "$PROGRAM"/regent{,ctl} "${XDG_CACHE_HOME:-$HOME/.cache}"/pgregent/prometheus/usr/bin/* bin
+            [ -z "$TOOLS" ] || ln -s "$TOOLS"/* bin
             mount --bind bin /usr/local/sbin
             ln -s "$EXAMPLES" examples
             hostname $NAME
@@ -87,6 +88,7 @@ final class IsolatedMachine {
                 .put("PROGRAM", BuildArtifacts.command("regent").getParent().toString());
         builder.environment()
                 .put("EXAMPLES", BuildArtifacts.shipped("examples").toRealPath().toString());
+        builder.environment().put("TOOLS", System.getProperty("pgregent.tools", ""));
         holder = builder.start();
         assertThat(holder.getInputStream().read()).as("the start of " + name).isEqualTo('\n');
         init = holder.children().findFirst().orElseThrow().pid();

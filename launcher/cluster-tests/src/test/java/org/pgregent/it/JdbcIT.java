@@ -35,7 +35,7 @@ import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests the JDBC library on real clusters, as an unprivileged user with a password. The tests share one cluster. */
-@Tag("long")
+@Tag("clients")
 @Timeout(1800)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("try")
@@ -57,6 +57,8 @@ class JdbcIT {
         cluster.close();
         if (patroni || context.getExecutionException().isPresent()) {
             closeCluster();
+        } else {
+            harness.checkWrites();
         }
     };
 
@@ -75,6 +77,7 @@ class JdbcIT {
             if (!patroni) {
                 harness.started();
                 createUser();
+                harness.startWriters();
             }
         }
         cluster = Cluster.connect(
@@ -132,6 +135,7 @@ class JdbcIT {
                         || !e.getMessage().matches("(?s).*(no good candidates|not reachable|no member confirmed).*")) {
                     throw e;
                 }
+                SwitchoverIT.reportRepetition(e.getMessage());
             }
         }
     }
@@ -226,6 +230,7 @@ class JdbcIT {
     }
 
     private void whileFrozen(DemoNode node, SharedCluster.Step step) throws Exception {
+        harness.allowLostTail("an asynchronous primary is killed");
         harness.freezeGuard(node);
         harness.freezeAgent(node);
         harness.freezePostgres(node);
@@ -291,6 +296,8 @@ class JdbcIT {
                 PatroniAgent two = PatroniAgent.start(harness, harness.nodes().get(1))) {
             cluster.awaitPrimary(WAIT_TIMEOUT);
             createUser();
+            harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             try (HikariDataSource pool = pool(primary());
                     JdbcWriters writers = new JdbcWriters(pool)) {
                 writers.awaitCommits(harness);
@@ -305,6 +312,7 @@ class JdbcIT {
                     harness.killPostgres(next);
                 }
                 writers.verify("Patroni", false, "40001", "08007");
+                harness.stopWriters();
             }
         }
     }

@@ -27,7 +27,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * Runs the cluster tests on a Kubernetes API server, and compares the Kubernetes objects with those recorded from
  * Patroni in six situations.
  */
-@Tag("long")
+@Tag("release")
+@Tag("kubernetes")
 class KubernetesClusterIT extends DcsClusterContract {
 
     private static final ObjectMapper JSON = new ObjectMapper();
@@ -133,6 +134,7 @@ class KubernetesClusterIT extends DcsClusterContract {
                         .withDcs(kubernetes.section(), kubernetes.settings())
                         .started()) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             for (String deleted : List.of("annotation", "object", "annotation and pod")) {
                 harness.awaitAllStreaming();
                 DemoNode old = SyncSteps.awaitWrites(harness);

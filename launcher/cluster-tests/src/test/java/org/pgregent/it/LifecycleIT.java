@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Optional;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.launcher.demo.DemoNode;
@@ -17,6 +18,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * change the leader. It asserts that two nodes never accept writes at once, and that no row is lost where that is
  * guaranteed.
  */
+@Tag("gate")
+@Tag("current")
 @Timeout(900)
 class LifecycleIT {
 
@@ -25,6 +28,7 @@ class LifecycleIT {
         try (ClusterHarness harness = ClusterHarness.running("life", 3);
                 Haproxy proxy = Haproxy.inFrontOf(harness)) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.awaitWritesOn(harness.leader(), System.nanoTime());
 
             switchover(harness);

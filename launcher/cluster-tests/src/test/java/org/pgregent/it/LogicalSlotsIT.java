@@ -19,15 +19,17 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.FieldSource;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests logical slots with real consumers, using the commands of docs/logical-replication.md. */
-@Tag("long")
+@Tag("slots")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class LogicalSlotsIT {
 
@@ -43,31 +45,34 @@ class LogicalSlotsIT {
     Path directory;
 
     /** From PostgreSQL 17 on, the subscription uses a failover slot. pg_recvlogical always uses a permanent one. */
-    @ParameterizedTest(name = "PostgreSQL {0}")
-    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
-    void consumersMissNoChangeInTenFailoversAndSwitchovers(int version) throws Exception {
-        Path binDir = PostgresVersionsIT.binDirOrSkip(version);
+    @Test
+    @Tag("versions")
+    void consumersMissNoChangeInTenFailoversAndSwitchovers() throws Exception {
+        int version = TestedPostgres.major();
+        Path binDir = TestedPostgres.binDir();
         try (ClusterHarness harness = ClusterHarness.create("logical-" + version, 3, ClusterHarness.SHORT_TTL)
-                        .withPostgres(binDir)
                         .withDynamic("primary_start_timeout", 0)
                         .started();
                 ClusterHarness subscriber = ClusterHarness.create("subscriber-" + version, 1, ClusterHarness.LONG_TTL)
-                        .withPostgres(binDir)
                         .started()) {
             DemoNode reports = subscriber.leader();
             DocPage page = new DocPage("logical-replication.md", harness, binDir, directory)
                     .withHosts("db1,db2,db3", harness.nodes())
                     .withHosts("reports", List.of(reports));
-            page.run("wal_level=logical");
-            harness.await(
-                    "pending restarts",
-                    () -> harness.getJson(harness.leader(), "/cluster")
-                                    .toString()
-                                    .split("pending_restart=true", -1)
-                                    .length
-                            == 4);
-            page.run("--pending");
-            harness.awaitAllStreaming();
+            if (version >= 19) {
+                SyncSteps.patch(harness, "{\"synchronous_mode\": true}");
+            } else {
+                page.run("wal_level=logical");
+                harness.await(
+                        "pending restarts",
+                        () -> harness.getJson(harness.leader(), "/cluster")
+                                        .toString()
+                                        .split("pending_restart=true", -1)
+                                        .length
+                                == 4);
+                page.run("--pending");
+                harness.awaitAllStreaming();
+            }
             harness.execute(harness.leader(), DirectWriter.TABLE);
             subscriber.execute(reports, DirectWriter.TABLE);
             page.run("slots.events");
@@ -247,8 +252,8 @@ class LogicalSlotsIT {
 
     @Test
     void healthNamesAnOutputPluginThatTheServerDoesNotTrust() throws Exception {
+        PostgresVersionsIT.assumeAtLeast(18);
         try (ClusterHarness harness = ClusterHarness.create("logical-plugin", 1, ClusterHarness.LONG_TTL)
-                .withPostgres(PostgresVersionsIT.binDirOrSkip(18))
                 .withDynamic("postgresql", LOGICAL)
                 .withDynamic("slots", EVENTS)
                 .started()) {

@@ -11,13 +11,19 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** PostgreSQL serves its clients, but the agent cannot log in or query it. */
+@Tag("failover")
+@Tag("synchronous")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class LoginBadDaysIT {
 
@@ -82,6 +88,9 @@ class LoginBadDaysIT {
     void afterAPasswordChangeThePrimaryKeepsRunningRestartsAndFailsOver(String mode) throws Exception {
         try (ClusterHarness harness = cluster("password-" + mode)) {
             start(harness, mode);
+            if (mode.equals("off")) {
+                harness.allowLostTail("an asynchronous primary is killed");
+            }
             DemoNode first = harness.leader();
             changePassword(harness, first);
             for (DemoNode node : harness.nodes()) {
@@ -241,6 +250,9 @@ class LoginBadDaysIT {
     void aStandbyIsPromotedWhileItHoldsTheDeadPrimarysLockOnPgAuthid(String mode) throws Exception {
         try (ClusterHarness harness = cluster("catalog-lock-" + mode)) {
             start(harness, mode);
+            if (mode.equals("off")) {
+                harness.allowLostTail("an asynchronous primary is killed");
+            }
             DemoNode first = harness.leader();
             try (Connection vacuum = harness.login(first);
                     Statement statement = vacuum.createStatement()) {
@@ -261,6 +273,7 @@ class LoginBadDaysIT {
     void standbysWithSerializableAsTheDefaultIsolationLevelAreElected() throws Exception {
         try (ClusterHarness harness = cluster("serializable")) {
             start(harness, "off");
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode first = harness.leader();
             harness.execute(first, "ALTER ROLE agent SET default_transaction_isolation = serializable");
             for (DemoNode standby : harness.nodesExcept(first)) {
@@ -277,6 +290,7 @@ class LoginBadDaysIT {
     void aPrimaryThatHangsIsStillReplaced() throws Exception {
         try (ClusterHarness harness = cluster("hanging")) {
             start(harness, "off");
+            harness.allowLostTail("an asynchronous primary is killed");
             DemoNode first = harness.leader();
             harness.freezePostgres(first);
 

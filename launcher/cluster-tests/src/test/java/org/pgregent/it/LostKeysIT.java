@@ -23,6 +23,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
@@ -39,7 +41,10 @@ import org.pgregent.launcher.demo.Waits;
  * PostgreSQL still accepts writes. Each scenario reproduces a split brain that the project's cluster simulator once
  * found; the method comments give the simulator's random seeds.
  */
-@Tag("long")
+@Tag("dcs")
+@Tag("failover")
+@Tag("guard")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class LostKeysIT {
 
@@ -56,6 +61,7 @@ class LostKeysIT {
                 ClusterHarness harness = cluster(servers);
                 Dcs dcs = DcsClients.retrying(DcsClusterContract.connect(servers, directory.resolve("onlooker")))) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             leaderKeyDeletedDuringARestart(harness, dcs);
             failoverAfterALongOutageInPause(harness, servers, dcs);
             dcsLosesItsDataTwice(harness, dcs);
@@ -102,6 +108,7 @@ class LostKeysIT {
                         .withDcs("etcd3", etcd.section())
                         .started()) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             DemoNode old = harness.leader();
             harness.awaitWritesOn(old, System.nanoTime());
             String sessions = harness.awaitValue(
@@ -178,6 +185,7 @@ class LostKeysIT {
                         .withDcs("etcd3", etcd.section())
                         .started()) {
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is replaced");
             DemoNode first = SyncSteps.awaitWrites(harness);
             String systemId = harness.awaitValue(first, "SELECT system_identifier FROM pg_control_system()");
             harness.freezeAgent(first);

@@ -9,7 +9,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
 /** Follows docs/coming-from-patroni.md. */
-@Tag("long")
+@Tag("config")
 @Timeout(1800)
 class MigrationGuideIT {
 

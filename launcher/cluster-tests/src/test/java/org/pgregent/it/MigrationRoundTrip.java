@@ -57,6 +57,9 @@ final class MigrationRoundTrip {
         }
         harness.awaitAllStreaming();
         harness.startWriters();
+        if (mode.equals("off")) {
+            harness.allowLostTail("an asynchronous primary is killed");
+        }
         DemoNode theirs = settle(harness);
         for (DemoNode node : harness.nodesExcept(theirs)) {
             replace(harness, ctl, node);

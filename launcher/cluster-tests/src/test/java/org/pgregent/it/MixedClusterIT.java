@@ -11,6 +11,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.etcd.EtcdServer;
@@ -23,7 +25,9 @@ import org.pgregent.launcher.demo.LocalCluster;
  * same configuration file, data directory and DCS. While both are running, the test performs switchovers and failovers
  * between them in both directions.
  */
-@Tag("long")
+@Tag("dcs")
+@Tag("rest")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class MixedClusterIT {
 
@@ -51,6 +55,7 @@ class MixedClusterIT {
                 try (PatroniAgent second = PatroniAgent.start(harness, two)) {
                     harness.awaitAllStreaming();
                     harness.startWriters();
+                    harness.allowLostTail("an asynchronous primary is killed");
                     replacePatroni(harness, ctl, second);
                 }
                 switchOverInBothDirections(harness, ctl, one, two);

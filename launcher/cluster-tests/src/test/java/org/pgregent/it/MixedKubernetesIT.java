@@ -8,7 +8,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests a mixed cluster of Patroni and pgregent on a Kubernetes API server, with Endpoints and with ConfigMaps. */
-@Tag("long")
+@Tag("release")
+@Tag("kubernetes")
 @Timeout(1100)
 class MixedKubernetesIT {
 

@@ -8,7 +8,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests a mixed cluster of Patroni and pgregent in each synchronous mode, and once with failsafe mode. */
-@Tag("long")
+@Tag("synchronous")
+@Tag("failsafe")
 @Timeout(1100)
 class MixedSynchronousIT {
 

@@ -16,7 +16,8 @@ import org.pgregent.launcher.demo.DemoNode.Host;
  */
 final class Namespaces implements AutoCloseable {
 
-    private final long slot = ProcessHandle.current().pid() % 256;
+    private final Permit subnet = Permit.take("subnet", 256);
+    private final int slot = subnet.number();
     private final String uplink = "pgregent-net" + slot;
     private final List<Process> holders = new ArrayList<>();
     private final List<Host> hosts = new ArrayList<>();
@@ -25,6 +26,7 @@ final class Namespaces implements AutoCloseable {
         // The bridge has a namespace of its own, so that this machine's firewall does not apply to it.
         long bridge = newNamespace();
         run(List.of(), """
+                ! ip link show %1$s >/dev/null 2>&1 || ip link delete %1$s
                 ip link add %1$s type veth peer name uplink netns %2$d
                 ip address add %3$s/24 dev %1$s
                 ip link set %1$s up""".formatted(uplink, bridge, address(254)));
@@ -126,6 +128,7 @@ final class Namespaces implements AutoCloseable {
             Thread.currentThread().interrupt();
         } finally {
             holders.forEach(Process::destroy);
+            subnet.close();
         }
     }
 }

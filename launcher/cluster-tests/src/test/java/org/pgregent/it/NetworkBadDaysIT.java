@@ -16,9 +16,12 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.pgregent.dcs.testkit.ServerProcess;
@@ -29,6 +32,11 @@ import org.pgregent.launcher.demo.LocalCluster;
  * Tests network faults on three nodes in strict synchronous mode. Each node runs in its own network namespace, with its
  * own DCS member and its own writing client.
  */
+@Tag("synchronous")
+@Tag("zookeeper")
+@Tag("failsafe")
+@Tag("guard")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class NetworkBadDaysIT {
 

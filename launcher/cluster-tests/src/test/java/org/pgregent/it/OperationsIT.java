@@ -24,7 +24,7 @@ import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests restart, reinitialize and pause requests, in sequence on one cluster under write load. */
-@Tag("long")
+@Tag("operations")
 @Timeout(400)
 public class OperationsIT {
 
@@ -202,6 +202,7 @@ public class OperationsIT {
      */
     @Test
     void aFailedRestartOfTheLeaderCausesAFailover() throws Exception {
+        harness.allowLostTail("an asynchronous primary is replaced");
         Path auto = leader.dataDir().resolve("postgresql.auto.conf");
         String before = Files.readString(auto);
         long requested = System.nanoTime();
@@ -222,6 +223,7 @@ public class OperationsIT {
      */
     @Test
     void aLeaseThatExpiresDuringARestartCausesNoSplitBrain() throws Exception {
+        harness.allowLostTail("an asynchronous primary is replaced");
         try (Connection idle = harness.login(leader)) {
             freeze(idle);
             freezeAgentDuringRestart();

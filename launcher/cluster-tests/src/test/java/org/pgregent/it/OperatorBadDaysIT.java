@@ -6,12 +6,15 @@ import java.nio.file.Files;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests that a three-node cluster recovers from operator mistakes and from a second failure during recovery. */
+@Tag("rejoin")
+@Tag("slots")
 class OperatorBadDaysIT extends SharedCluster {
     @Override
     ClusterHarness create(String name) throws Exception {
@@ -24,6 +27,7 @@ class OperatorBadDaysIT extends SharedCluster {
 
     @Test
     void aStandbyIsPromotedManually() throws Exception {
+        harness.allowSecondPrimary("the operator promotes a standby");
         awaitInLogAfter(standby, () -> shell(standby, "pg_ctl promote -W -s -D data"), "pg_rewind exit code=0");
 
         assertPrimaryUndisturbed();
@@ -106,6 +110,7 @@ class OperatorBadDaysIT extends SharedCluster {
 
     @Test
     void theInitSystemStartsTheFormerPrimaryBeforeItsAgent() throws Exception {
+        harness.allowSecondPrimary("the former primary is started without its agent");
         harness.killGuard(primary);
         DemoNode next = failOver(primary);
         shell(primary, "pg_ctl start -s -D data -l boot.log");

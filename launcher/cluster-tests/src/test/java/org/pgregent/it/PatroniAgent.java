@@ -21,6 +21,7 @@ public final class PatroniAgent implements AutoCloseable {
      * Starts Patroni. Its output is appended to the node's agent log, so that one file shows the node's whole history.
      */
     public static PatroniAgent start(ClusterHarness harness, DemoNode node) throws IOException, InterruptedException {
+        harness.awaitTurn();
         List<String> command =
                 List.of("/usr/bin/python3", "-m", "patroni", node.configFile().toString());
         ProcessBuilder builder = new ProcessBuilder(

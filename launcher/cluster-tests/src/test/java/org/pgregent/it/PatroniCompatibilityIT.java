@@ -19,6 +19,7 @@ import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.launcher.ctl.CtlInProcess;
@@ -33,6 +34,9 @@ import org.pgregent.launcher.demo.LocalCluster;
  * output and exit codes of the ctl command in all formats. Dates, WAL positions, identifiers, ports and versions differ
  * in each run and are ignored.
  */
+@Tag("ci")
+@Tag("rest")
+@Tag("ctl")
 @Timeout(900)
 class PatroniCompatibilityIT {
 

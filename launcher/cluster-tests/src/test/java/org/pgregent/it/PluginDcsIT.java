@@ -26,7 +26,7 @@ import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.security.AsUser;
 
 /** Runs clusters on the example DCS plug-in, which keeps its keys in a table on a separate PostgreSQL server. */
-@Tag("long")
+@Tag("dcs")
 @Timeout(600)
 class PluginDcsIT {
 
@@ -103,6 +103,7 @@ class PluginDcsIT {
             harness.started();
             DemoNode old = harness.leader();
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(old).acks().size() >= 100);
 
             long killed = System.nanoTime();

@@ -82,7 +82,7 @@ public final class Pooler implements AutoCloseable {
                         .formatted(ADMIN_PASSWORD, harness.cluster().password()));
         String owner = Files.getOwner(harness.nodes().get(0).directory()).getName();
         ClusterHarness.run("chown", "-R", owner, directory.toString());
-        command = new ArrayList<>(List.of("/usr/sbin/pgbouncer", directory + "/pgbouncer.ini"));
+        command = new ArrayList<>(List.of(TestedPostgres.tool("pgbouncer").toString(), directory + "/pgbouncer.ini"));
         if (!owner.equals(System.getProperty("user.name"))) {
             command.addAll(List.of("-u", owner));
         }
@@ -154,8 +154,9 @@ public final class Pooler implements AutoCloseable {
         harness.await("the pooler to lead to " + node.name(), () -> {
             try (Connection connection = connect();
                     Statement statement = connection.createStatement();
-                    ResultSet row = statement.executeQuery("SELECT inet_server_port() WHERE NOT pg_is_in_recovery()")) {
-                return row.next() && row.getInt(1) == node.postgresPort();
+                    ResultSet row = statement.executeQuery(
+                            "SELECT host(inet_server_addr()) || ':' || inet_server_port() WHERE NOT pg_is_in_recovery()")) {
+                return row.next() && row.getString(1).equals(node.at(node.postgresPort()));
             } catch (SQLException notYet) {
                 return false;
             }
@@ -175,6 +176,7 @@ public final class Pooler implements AutoCloseable {
      */
     public Load assertNoFailureDuring(Work work) throws Exception {
         awaitLeadsTo(harness.leader());
+        harness.startWriters();
         assertThat(pgbench("-i", "-q").waitFor()).as(this::output).isZero();
         Process pgbench =
                 pgbench("-n", "-c", "8", "-R", "100", "-T", "3600", "-l", "--log-prefix", directory + "/latency");

@@ -14,10 +14,14 @@ import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests the drain with real PgBouncers and pgbench. */
-@Tag("long")
+@Tag("current")
+@Tag("clients")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 public class PoolerIT {
 

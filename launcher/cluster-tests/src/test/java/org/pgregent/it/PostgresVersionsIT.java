@@ -3,43 +3,39 @@ package org.pgregent.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import java.nio.file.Path;
+import java.io.IOException;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.FieldSource;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Runs a cluster on every major version of PostgreSQL that docs/agent.md lists. */
-@Tag("long")
+/** A failover with a rewind. bin/test repeats it on every major version of PostgreSQL that docs/agent.md lists. */
+@Tag("versions")
+@Tag("failover")
+@Tag("rejoin")
+@Tag("switchover")
 @Timeout(900)
 class PostgresVersionsIT {
 
     private static final String SYNCHRONOUS =
             "{\"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"ANY 1 (*)\"}}}";
 
-    static Path binDirOrSkip(int version) {
-        Optional<Path> binDir = TestedPostgres.binDir(version);
-        if (binDir.isEmpty()) {
-            System.out.printf("NOT TESTED: PostgreSQL %d is not installed%n", version);
-        }
-        assumeTrue(binDir.isPresent(), () -> "PostgreSQL " + version + " is not installed");
-        return binDir.get();
+    static void assumeAtLeast(int version) throws IOException {
+        assumeTrue(TestedPostgres.major() >= version, "this test needs PostgreSQL " + version + " or later");
     }
 
-    @ParameterizedTest(name = "PostgreSQL {0}")
-    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
-    void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow(int version) throws Exception {
+    @Test
+    void failsOverRewindsTheOldPrimaryAndSwitchesBackWithoutLosingARow() throws Exception {
+        int version = TestedPostgres.major();
         try (ClusterHarness harness = ClusterHarness.create("postgres-" + version, 3, ClusterHarness.SHORT_TTL)
-                .withPostgres(binDirOrSkip(version))
                 // With primary_start_timeout 0, the agent does not restart a crashed primary, and another node takes
                 // over at once.
                 .withDynamic("primary_start_timeout", 0)
                 .started()) {
             DemoNode old = harness.leader();
-            assertThat(harness.awaitValue(old, "SHOW server_version")).startsWith(version + ".");
+            assertThat(harness.awaitValue(old, "SHOW server_version_num")).startsWith(version + "00");
             harness.startWriters();
             // With synchronous replication the failover must not lose an acknowledged row.
             assertThat(SwitchoverIT.request(old, "PATCH", "/config", SYNCHRONOUS))

@@ -9,11 +9,16 @@ import java.sql.Statement;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests that the cluster recovers after some or all of its machines lose power and reboot. */
+@Tag("rejoin")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class PowerFailureBadDaysIT extends ClustersOnEtcd {
 

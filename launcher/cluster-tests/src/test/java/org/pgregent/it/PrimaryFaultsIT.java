@@ -11,6 +11,8 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
@@ -18,7 +20,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * PostgreSQL accepts writes. In every failover, the old primary's last acknowledgement must precede the new primary's
  * first.
  */
-@Tag("long")
+@Tag("guard")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class PrimaryFaultsIT {
 
@@ -60,6 +63,7 @@ class PrimaryFaultsIT {
                 .withUnauthenticatedDcs()
                 .started()) {
             DemoNode first = startWritersAndGetLeader(harness);
+            harness.allowLostTail("an asynchronous primary is killed");
             aKilledPostgresIsRestartedInPlace(harness, first);
             aKilledGuardIsReplacedAndNothingElseHappens(harness, first);
             DemoNode second = thePostgresOfAKilledAgentIsKilledBeforeAnotherNodeLeads(harness, first);

@@ -14,12 +14,16 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests failures of the embedded ZooKeeper quorum, including the loss of all agents at once, on running clusters. */
-@Tag("long")
+@Tag("zookeeper")
+@Tag("dcs")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class QuorumFaultsIT {
 
@@ -33,6 +37,7 @@ class QuorumFaultsIT {
             DemoNode leader = harness.leader();
             harness.execute(leader, "CREATE TABLE kept AS SELECT 42 AS x");
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await(
                     "acknowledgements", () -> harness.writer(leader).acks().size() >= 100);
 
@@ -58,6 +63,7 @@ class QuorumFaultsIT {
 
     private static void writesStopWithoutAMajorityAndResumeWhenItReturns(ClusterHarness harness, DemoNode leader)
             throws Exception {
+        harness.noteFault(leader);
         List<DemoNode> others = harness.nodesExcept(leader);
         for (DemoNode other : others) {
             harness.killAgentAndPostgres(other);
@@ -139,6 +145,7 @@ class QuorumFaultsIT {
             aRestartedAgentStopsAPrimaryWithoutGuardAndQuorum(harness, harness.leader());
             afterDcsDataLossTheClusterIsRegisteredAgainWithoutBootstrap(harness, harness.leader());
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             deletingTheLeaderKeyCausesNoSplitBrain(harness, harness.leader());
             deletingAllKeysCausesNoSplitBrain(harness, harness.leader());
         }

@@ -11,13 +11,18 @@ import java.sql.Statement;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests nodes that cannot simply start streaming from the leader. */
+@Tag("rejoin")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class RejoinBadDaysIT extends ClustersOnEtcd {
 

@@ -13,10 +13,13 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests how nodes join and rejoin the cluster. Their existing data must be repaired or kept, never lost. */
-@Tag("long")
+@Tag("rejoin")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class RejoinIT {
 

@@ -20,7 +20,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.Docker;
 
 /** Makes a release of the last commit with bin/release, and follows docs/installing.md with its files. */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("packaging")
 @Timeout(900)
 class ReleaseInContainersIT {
 

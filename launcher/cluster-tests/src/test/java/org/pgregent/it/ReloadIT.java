@@ -17,7 +17,7 @@ import org.pgregent.launcher.demo.DemoNode;
  * Sends SIGHUP to a running agent with a real PostgreSQL. Reloadable settings must take effect, settings that need a
  * restart must be logged, and an invalid file must be rejected.
  */
-@Tag("long")
+@Tag("config")
 @Timeout(300)
 class ReloadIT {
 

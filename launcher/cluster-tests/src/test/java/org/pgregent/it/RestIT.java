@@ -27,7 +27,7 @@ import org.pgregent.launcher.demo.DemoNode;
  * Switches the REST API of running agents to TLS, then kills the leader. The remaining agents must query each other
  * over TLS for the leader election, and must report how long the failover took.
  */
-@Tag("long")
+@Tag("rest")
 @Timeout(600)
 class RestIT {
 

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
 /** Follows docs/rotation.md. */
-@Tag("long")
+@Tag("setup")
 @Timeout(1800)
 class RotationGuideIT {
 

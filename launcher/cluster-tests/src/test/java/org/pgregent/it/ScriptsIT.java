@@ -21,7 +21,7 @@ import org.pgregent.launcher.demo.DemoNode;
  * Checks which user scripts (callbacks, pre_promote, before_stop, post_bootstrap) the agent runs, with which arguments
  * and in which order.
  */
-@Tag("long")
+@Tag("operations")
 @Timeout(600)
 class ScriptsIT {
 

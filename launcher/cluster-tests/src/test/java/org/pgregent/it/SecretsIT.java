@@ -38,7 +38,8 @@ import org.pgregent.launcher.process.Jvm;
  * another user could read it: in logs, process command lines and environments, world-readable files, REST responses, or
  * command output.
  */
-@Tag("long")
+@Tag("config")
+@Tag("process")
 @Timeout(900)
 class SecretsIT {
 

@@ -8,11 +8,13 @@ import java.nio.file.StandardOpenOption;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests invalid or unusual settings. The cluster is in synchronous mode, and its agents run in a German locale. */
+@Tag("config")
 class SettingsBadDaysIT extends SharedCluster {
     @Override
     ClusterHarness create(String name) throws Exception {

@@ -20,6 +20,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.launcher.scratch.LocalProcesses;
 import org.pgregent.launcher.scratch.Scratch;
@@ -28,7 +30,8 @@ import org.pgregent.launcher.scratch.Scratch;
  * Runs {@code regent init}, {@code join} and their companions with real agents. Each machine is a loopback address with
  * its own directories, and a script in place of systemctl starts its agent. Needs root, as the commands do.
  */
-@Tag("long")
+@Tag("setup")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(1200)
 class SetupIT {
 

@@ -29,7 +29,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.Docker;
 
 /** Follows docs/getting-started.md with the Debian package, on containers that run systemd, while a client writes. */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("setup")
+@Tag("packaging")
 @Timeout(1800)
 class SetupInContainersIT {
 

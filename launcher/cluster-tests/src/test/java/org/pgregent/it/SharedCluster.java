@@ -53,6 +53,7 @@ abstract class SharedCluster {
             killBackgroundProcesses();
             if (context.getExecutionException().isEmpty()) {
                 awaitHealthy();
+                harness.checkWrites();
                 healthy = true;
             }
         } finally {
@@ -123,6 +124,9 @@ abstract class SharedCluster {
 
     /** Kills the agent and PostgreSQL of the leader, and returns the next leader. */
     DemoNode failOver(DemoNode leader) throws Exception {
+        if (!Boolean.TRUE.equals(harness.getJson(leader, "/config").get("synchronous_mode"))) {
+            harness.allowLostTail("an asynchronous primary is killed");
+        }
         harness.killAgentAndPostgres(leader);
         return harness.awaitLeaderOtherThan(leader);
     }

@@ -38,7 +38,10 @@ import org.pgregent.launcher.security.AsUser;
  * Builds {@code examples/spring-boot} outside the source tree and runs three instances with its own configuration, on
  * free ports. Spring Boot selects Jetty 12.0, so this also tests the REST API on that version.
  */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("clients")
+@Tag("packaging")
 class SpringBootExampleIT {
 
     private static final String HOST = "127.0.0.1";

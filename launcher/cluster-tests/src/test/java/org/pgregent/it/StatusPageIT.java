@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Watches the status page in Chromium through a failover and a DCS outage. The screenshots are in {@code target/status-page}. */
-@Tag("long")
+@Tag("health")
 @Timeout(900)
 class StatusPageIT {
 

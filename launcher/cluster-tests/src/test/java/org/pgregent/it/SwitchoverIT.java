@@ -20,11 +20,15 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests switchovers and failovers requested through the REST API, with real processes under write load. */
-@Tag("long")
+@Tag("switchover")
+@Tag("slots")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 public class SwitchoverIT {
 
@@ -69,6 +73,7 @@ public class SwitchoverIT {
     static String retryIfNoCandidate(HandoverRequest handover) throws IOException, InterruptedException {
         String result = handover.send();
         for (int tries = 1; tries < MAX_ATTEMPTS && result.contains("no good candidates have been found"); tries++) {
+            reportRepetition(result);
             result = handover.send();
         }
         return result;
@@ -89,6 +94,7 @@ public class SwitchoverIT {
                 break;
             }
             before = now;
+            reportRepetition(result);
             result = retryIfNoCandidate(handover);
         }
         return result;
@@ -97,6 +103,12 @@ public class SwitchoverIT {
     static String requestHandover(ClusterHarness harness, DemoNode node, String path, String body)
             throws IOException, InterruptedException {
         return requestHandover(harness, () -> request(node, "POST", path, body));
+    }
+
+    /** bin/test counts these lines in its summary, so that a switchover that often needs a second attempt is noticed. */
+    static void reportRepetition(String answer) {
+        System.out.println(
+                "REPEATED: a switchover or failover, after: " + answer.strip().replaceAll("(?s).*\n", ""));
     }
 
     private static long countUnreachableMessages(ClusterHarness harness) throws IOException {

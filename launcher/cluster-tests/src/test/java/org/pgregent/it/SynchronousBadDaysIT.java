@@ -14,9 +14,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.dcs.testkit.TestedPostgres;
@@ -24,6 +27,8 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests production incidents in which commits wait for a synchronous standby. */
+@Tag("synchronous")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class SynchronousBadDaysIT {
 
@@ -142,6 +147,7 @@ class SynchronousBadDaysIT {
                 harness.killAgentAndPostgres(standby);
             }
             harness.awaitValue(candidate, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+            harness.stopWriters();
             harness.killAgentAndPostgres(candidate);
         }
     }

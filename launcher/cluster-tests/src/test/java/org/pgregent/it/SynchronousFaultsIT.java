@@ -17,6 +17,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.launcher.demo.DemoNode;
@@ -25,7 +27,9 @@ import org.pgregent.launcher.demo.DemoNode;
  * Injects faults into real processes and tracks every acknowledged row. The counts of lost rows that it prints are
  * quoted in {@code docs/synchronous.md}.
  */
-@Tag("long")
+@Tag("synchronous")
+@Tag("failover")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(1100)
 class SynchronousFaultsIT {
 
@@ -56,6 +60,9 @@ class SynchronousFaultsIT {
                         .withDcs(dcs.section(), dcs.settings())
                         .started()) {
             harness.startWriters();
+            if (mode.equals("off")) {
+                harness.allowLostTail("this run shows what asynchronous replication loses");
+            }
             List<Fault> faults = new ArrayList<>(List.of(Fault.values()));
             Collections.shuffle(faults);
             int lost = 0;
@@ -104,6 +111,7 @@ class SynchronousFaultsIT {
                 harness.thawAgent(primary);
             }
             case STORE_AWAY -> {
+                harness.noteFault(primary);
                 dcs.freeze();
                 harness.await("the primary to be demoted", () -> harness.isStandby(primary));
                 dcs.thaw();

@@ -26,7 +26,7 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Takes one cluster through all synchronous modes under write load. */
-@Tag("long")
+@Tag("synchronous")
 @Timeout(900)
 class SynchronousIT {
 

@@ -8,11 +8,14 @@ import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests how a member's tags affect its replication slots and the choice of the next leader. */
-@Tag("long")
+@Tag("operations")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(600)
 class TagsIT {
 
@@ -69,8 +72,8 @@ class TagsIT {
     /** PostgreSQL synchronizes no failover slot to the cascading standby, which would otherwise win by its priority. */
     @Test
     void aSwitchoverPrefersTheStandbyWhoseSlotsAreReady() throws Exception {
+        PostgresVersionsIT.assumeAtLeast(18);
         try (ClusterHarness harness = ClusterHarness.create("tags-ready", 3, ClusterHarness.LONG_TTL)
-                .withPostgres(PostgresVersionsIT.binDirOrSkip(18))
                 .withDynamic("postgresql", LogicalSlotsIT.LOGICAL)
                 .started()) {
             DemoNode primary = harness.leader();

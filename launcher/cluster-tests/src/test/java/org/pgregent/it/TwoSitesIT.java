@@ -18,8 +18,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.TestedPostgres;
@@ -27,7 +28,8 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /** Tests standby clusters with the commands of docs/two-sites.md. The sites are two scopes in one etcd. */
-@Tag("long")
+@Tag("standby-cluster")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(900)
 class TwoSitesIT {
 
@@ -41,12 +43,12 @@ class TwoSitesIT {
     private List<DemoNode> west;
 
     /** Starts the primary site, and configures the second site without starting it. */
-    private void startEast(String name, Path binDir, LocalCluster.Timers timers) throws Exception {
+    private void startEast(String name, LocalCluster.Timers timers) throws Exception {
         dcs = new EtcdClusterIT().open(directory);
-        harness = ClusterHarness.create(name, 4, timers).withPostgres(binDir).withDcs(dcs.section(), dcs.settings());
+        harness = ClusterHarness.create(name, 4, timers).withDcs(dcs.section(), dcs.settings());
         east = harness.nodes().subList(0, 2);
         west = harness.nodes().subList(2, 4);
-        page = new DocPage("two-sites.md", harness, binDir, directory)
+        page = new DocPage("two-sites.md", harness, TestedPostgres.binDir(), directory)
                 .withHosts("east1,east2", east)
                 .with(
                         "host=west1,west2 -s standby_cluster.port=5432,5432",
@@ -91,10 +93,11 @@ class TwoSitesIT {
         }
     }
 
-    @ParameterizedTest(name = "PostgreSQL {0}")
-    @FieldSource("org.pgregent.dcs.testkit.TestedPostgres#VERSIONS")
-    void movesThePrimaryToTheOtherSiteAndBackWithoutLosingARowOrCloning(int version) throws Exception {
-        startEast("sites-" + version, PostgresVersionsIT.binDirOrSkip(version), ClusterHarness.SHORT_TTL);
+    @Test
+    @Tag("versions")
+    void movesThePrimaryToTheOtherSiteAndBackWithoutLosingARowOrCloning() throws Exception {
+        int version = TestedPostgres.major();
+        startEast("sites-" + version, ClusterHarness.SHORT_TTL);
         start(west);
         DemoNode standbyLeader = awaitReplication(east, west);
         assertThat(harness.status(standbyLeader, "/primary")).contains(503);
@@ -126,7 +129,7 @@ class TwoSitesIT {
 
     @Test
     void survivesFailoversAtBothSitesAndTheLossOfThePrimarySite() throws Exception {
-        startEast("sites-failover", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        startEast("sites-failover", ClusterHarness.SHORT_TTL);
         start(west);
         DemoNode first = awaitReplication(east, west);
 
@@ -173,7 +176,7 @@ class TwoSitesIT {
 
     @Test
     void theCheckBeforeAPromotionNoticesALivePrimaryAndMissingWal() throws Exception {
-        startEast("sites-check", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        startEast("sites-check", ClusterHarness.LONG_TTL);
         start(west);
         DemoNode leader = awaitReplication(east, west);
         DemoNode primary = awaitSite(east, "/primary");
@@ -213,7 +216,7 @@ class TwoSitesIT {
     /** If the other member led, it would stop or delete its data too, and the site would have nothing to promote. */
     @Test
     void aDivergedStandbyLeaderKeepsTheKeyWhileItsRewindFailsAndWhileItIsCloned() throws Exception {
-        startEast("sites-repair", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        startEast("sites-repair", ClusterHarness.SHORT_TTL);
         editWest(dynamic -> {
             dynamic.put("primary_start_timeout", 1);
             ClusterHarness.section(dynamic, "postgresql").put("rewind", List.of("no-such-option"));
@@ -233,7 +236,7 @@ class TwoSitesIT {
 
     @Test
     void theSectionsSettingsAndTheCallbacksFollowTheStandbyLeader() throws Exception {
-        startEast("sites-scripts", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        startEast("sites-scripts", ClusterHarness.LONG_TTL);
         Path files = awaitSite(east, "/primary").directory();
         Path clone = script(
                 files.resolve("clone"),
@@ -252,6 +255,7 @@ class TwoSitesIT {
                             "own", Map.of("command", clone.toString()),
                             "callbacks", Map.of("on_start", callback, "on_role_change", callback)));
         });
+        harness.allowSecondPrimary("the operator promotes one site without demoting the other");
         start(west);
         DemoNode first = awaitReplication(east, west);
         DemoNode second = other(west, first);
@@ -287,7 +291,8 @@ class TwoSitesIT {
 
     @Test
     void aSiteThatStayedPrimaryIsRewoundWhenItIsDemoted() throws Exception {
-        startEast("sites-both", TestedPostgres.binDir(), ClusterHarness.LONG_TTL);
+        startEast("sites-both", ClusterHarness.LONG_TTL);
+        harness.allowSecondPrimary("the operator promotes one site without demoting the other");
         start(west);
         awaitReplication(east, west);
         assertThat(page.run("west.yml promote-cluster", "y\n")).contains("accepts writes");
@@ -300,10 +305,11 @@ class TwoSitesIT {
     }
 
     /** PostgreSQL 13 reads restore_command only when it starts. */
-    @ParameterizedTest(name = "PostgreSQL {0}")
-    @ValueSource(ints = {13, 18})
-    void replicatesFromAnArchiveAloneAndIsPromotedByPatch(int version) throws Exception {
-        startEast("sites-archive-" + version, PostgresVersionsIT.binDirOrSkip(version), ClusterHarness.SHORT_TTL);
+    @Test
+    @Tag("versions")
+    void replicatesFromAnArchiveAloneAndIsPromotedByPatch() throws Exception {
+        int version = TestedPostgres.major();
+        startEast("sites-archive-" + version, ClusterHarness.SHORT_TTL);
         DemoNode primary = awaitSite(east, "/primary");
         Path archive = primary.directory().resolve("archive");
         edit(
@@ -354,7 +360,7 @@ class TwoSitesIT {
     /** The copy contains the source's saved dynamic configuration, and nothing marks it as a standby. */
     @Test
     void aSiteThatWasSeededManuallyNeverAcceptsWritesAndIsReinitializedAfterItDiverges() throws Exception {
-        startEast("sites-seeded", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        startEast("sites-seeded", ClusterHarness.SHORT_TTL);
         DemoNode primary = awaitSite(east, "/primary");
         DemoNode seeded = west.get(0);
         editWest(dynamic -> ClusterHarness.section(dynamic, "postgresql").put("use_pg_rewind", false));
@@ -396,7 +402,7 @@ class TwoSitesIT {
 
     @Test
     void aRollingRestartAlsoRestartsTheStandbyLeader() throws Exception {
-        startEast("sites-rolling", TestedPostgres.binDir(), ClusterHarness.SHORT_TTL);
+        startEast("sites-rolling", ClusterHarness.SHORT_TTL);
         start(west);
         DemoNode leader = awaitReplication(east, west);
         List<Optional<Long>> before = west.stream().map(harness::postmasterPid).toList();
@@ -410,7 +416,8 @@ class TwoSitesIT {
     @ParameterizedTest(name = "the standby with the copy becomes the standby leader: {0}")
     @ValueSource(booleans = {false, true})
     void aDemotedSiteRemovesItsFailoverSlots(boolean standbyLeads) throws Exception {
-        startEast("sites-slot-" + standbyLeads, PostgresVersionsIT.binDirOrSkip(17), ClusterHarness.SHORT_TTL);
+        PostgresVersionsIT.assumeAtLeast(17);
+        startEast("sites-slot-" + standbyLeads, ClusterHarness.SHORT_TTL);
         DemoNode primary = awaitSite(east, "/primary");
         edit(primary, "-p", "wal_level=logical");
         for (DemoNode node : east) {
@@ -456,7 +463,7 @@ class TwoSitesIT {
 
     @Test
     void aStandbyClusterMigratesFromPatroniOneAgentAtATimeAndBack() throws Exception {
-        startEast("sites-mixed", TestedPostgres.binDir(), MixedClusterIT.TIMERS);
+        startEast("sites-mixed", MixedClusterIT.TIMERS);
         // Patroni takes one port for all hosts, and these hosts differ only in their ports.
         int port = awaitSite(east, "/primary").postgresPort();
         editWest(dynamic ->
@@ -476,6 +483,7 @@ class TwoSitesIT {
 
     /** Promotes the standby of the primary site after it has missed the table "lost", which the other site has. */
     private void failOverWithLoss(DemoNode atOtherSite) throws Exception {
+        harness.allowLostTail("the asynchronous standby is stopped before the failover");
         DemoNode primary = awaitSite(east, "/primary");
         DemoNode standby = other(east, primary);
         harness.terminate(standby);

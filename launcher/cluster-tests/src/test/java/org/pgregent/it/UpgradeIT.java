@@ -19,7 +19,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * Upgrades a running cluster from an earlier pgregent version and downgrades it again, one agent at a time, under write
  * load. Each version must be able to use the other's guard process and state directory.
  */
-@Tag("long")
+@Tag("release")
+@Tag("dcs")
 @Timeout(1200)
 class UpgradeIT {
 

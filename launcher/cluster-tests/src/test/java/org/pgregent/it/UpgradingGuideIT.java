@@ -10,7 +10,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
 /** Follows docs/upgrading.md. */
-@Tag("long")
+@Tag("setup")
 @Timeout(1800)
 class UpgradingGuideIT {
 

@@ -15,7 +15,7 @@ import org.pgregent.dcs.testkit.WatchdogPipe;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests a cluster with {@code watchdog.mode: required}. Named pipes stand in for the watchdog devices. */
-@Tag("long")
+@Tag("guard")
 @Timeout(900)
 class WatchdogIT {
 
@@ -42,6 +42,7 @@ class WatchdogIT {
             assertThat(harness.getJson(second, "/patroni")).containsEntry("watchdog_failed", true);
             harness.awaitInLog(first, " second timeout, timing slack ");
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
 
             pause(harness, true);
             harness.await("the watchdog to be disabled in maintenance mode", () -> a.written()

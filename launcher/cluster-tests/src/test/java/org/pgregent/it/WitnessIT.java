@@ -28,7 +28,7 @@ import org.pgregent.launcher.security.AsUser;
  * Tests two PostgreSQL nodes plus a witness, which runs only a server of the embedded ZooKeeper quorum. The ZooKeeper
  * servers use TLS between each other and with their clients.
  */
-@Tag("long")
+@Tag("zookeeper")
 @Timeout(600)
 class WitnessIT {
 
@@ -84,6 +84,7 @@ class WitnessIT {
             assertThat(witness.dataDir()).doesNotExist();
             assertThat(plaintextResponse(witness)).doesNotContain("Mode:");
             harness.startWriters();
+            harness.allowLostTail("an asynchronous primary is killed");
             harness.await("acknowledgements", () -> harness.writer(first).acks().size() >= 20);
 
             // Kill the witness. The two other nodes are still a majority, so the primary must keep writing for longer

@@ -6,11 +6,13 @@ import java.sql.Connection;
 import java.sql.Statement;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.launcher.demo.DemoNode;
 import org.postgresql.PGConnection;
 
 /** Tests clients, scripts and replication connections that obstruct a switchover or failover. */
+@Tag("switchover")
 class WorkloadBadDaysIT extends SharedCluster {
     @Override
     ClusterHarness create(String name) throws Exception {

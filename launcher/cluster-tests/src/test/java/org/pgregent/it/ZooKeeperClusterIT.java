@@ -7,7 +7,8 @@ import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.zookeeper.ZooKeeperServer;
 
 /** Runs the cluster tests on three ZooKeeper servers from Debian's package. */
-@Tag("long")
+@Tag("zookeeper")
+@Tag("dcs")
 class ZooKeeperClusterIT extends DcsClusterContract {
 
     @Override

@@ -30,7 +30,8 @@ import org.pgregent.launcher.demo.DemoNode;
  * Tests invalid settings for external ZooKeeper servers. The agent must name the key, the value and the remedy. It
  * keeps waiting if the problem may be temporary; otherwise it exits with code 1.
  */
-@Tag("long")
+@Tag("zookeeper")
+@Tag("config")
 @Timeout(300)
 class ZooKeeperInputIT {
 

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Inspects and installs the Debian package with dpkg, and runs the packaged program. */
-@Tag("long")
+@Tag("packaging")
 @Timeout(600)
 class PackageIT {
 

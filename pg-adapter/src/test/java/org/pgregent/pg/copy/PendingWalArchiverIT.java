@@ -26,7 +26,7 @@ import org.pgregent.pg.PgFixture;
  * Tests that a former primary archives the WAL files that it could not archive before it stopped. No other node would
  * archive them.
  */
-@Tag("long")
+@Tag("versions")
 class PendingWalArchiverIT {
 
     @TempDir

@@ -26,7 +26,6 @@ import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.Dcs;
@@ -43,7 +42,6 @@ import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperProvider;
 
 /** Tests failures of embedded ZooKeeper servers. Each server runs in its own process. */
-@Tag("long")
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class EmbeddedEnsembleIT {
 

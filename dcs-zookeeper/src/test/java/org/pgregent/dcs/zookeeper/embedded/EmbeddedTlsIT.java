@@ -25,7 +25,7 @@ import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperProvider;
 
 /** Tests embedded ZooKeeper servers that use TLS for both quorum and client connections. */
-@Tag("long")
+@Tag("dcs")
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class EmbeddedTlsIT {
 

@@ -8,7 +8,6 @@ import java.util.Arrays;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.Dcs;
@@ -20,7 +19,6 @@ import org.pgregent.dcs.zookeeper.ServerStatus;
  * Tests the procedure for adding and removing embedded ZooKeeper servers ({@code docs/quorum.md}), and that operator
  * mistakes do no harm.
  */
-@Tag("long")
 @Timeout(value = 420, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class QuorumReconfigurationIT {
 

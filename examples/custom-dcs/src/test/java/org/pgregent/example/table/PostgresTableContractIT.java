@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.Set;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
@@ -14,6 +15,8 @@ import org.pgregent.dcs.testkit.DcsFixture;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests on a real PostgreSQL server, behind a proxy that simulates network faults. */
+@Tag("ci")
+@Tag("dcs")
 class PostgresTableContractIT extends DcsContract {
 
     @TempDir

@@ -21,7 +21,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -39,7 +38,6 @@ import org.pgregent.dcs.testkit.TcpProxy;
  * Tests faults specific to the table-based DCS: clock jumps, server downtime, a network that drops packets, a locked
  * table, fsync turned off, and failed authentication.
  */
-@Tag("long")
 @Timeout(180)
 class TableServerFaultsIT {
 

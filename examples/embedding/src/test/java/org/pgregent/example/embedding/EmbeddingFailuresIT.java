@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -20,6 +21,9 @@ import org.pgregent.Role;
 import org.pgregent.dcs.testkit.FreePorts;
 
 /** Checks that the application learns of each failure of its agent, and that the same settings otherwise work. */
+@Tag("ci")
+@Tag("embedding")
+@Tag("process")
 @Timeout(600)
 class EmbeddingFailuresIT {
 

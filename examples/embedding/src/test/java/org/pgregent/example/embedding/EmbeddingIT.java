@@ -19,6 +19,7 @@ import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -31,6 +32,9 @@ import org.pgregent.dcs.testkit.FreePorts;
  * Runs the example in a separate process, then restarts the same node inside the test's JVM. Uses a real PostgreSQL and
  * a single embedded ZooKeeper server.
  */
+@Tag("ci")
+@Tag("embedding")
+@Tag("process")
 @Timeout(600)
 class EmbeddingIT {
 

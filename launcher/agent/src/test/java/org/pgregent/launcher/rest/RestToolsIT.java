@@ -27,7 +27,8 @@ import org.pgregent.launcher.config.RestConfig.Tls;
 import org.pgregent.launcher.rest.client.HttpPeers;
 
 /** Tests the REST API with curl, and the metrics with Prometheus' promtool. */
-@Tag("long")
+@Tag("rest")
+@Tag("health")
 @Timeout(180)
 class RestToolsIT {
 

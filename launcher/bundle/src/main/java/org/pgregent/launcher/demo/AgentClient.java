@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import javax.net.ssl.SSLContext;
 import org.pgregent.core.cluster.Json;
 
 /** A REST and JDBC client for a {@link LocalCluster}. REST calls return empty if the agent does not answer. */
@@ -23,11 +24,22 @@ public final class AgentClient {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     private final LocalCluster cluster;
-    private final HttpClient http =
-            HttpClient.newBuilder().connectTimeout(TIMEOUT).build();
+    private final HttpClient http;
+    private final String scheme;
 
     public AgentClient(LocalCluster cluster) {
+        this(cluster, HttpClient.newBuilder(), "http");
+    }
+
+    /** Creates a client for agents that use HTTPS. */
+    public AgentClient(LocalCluster cluster, SSLContext tls) {
+        this(cluster, HttpClient.newBuilder().sslContext(tls), "https");
+    }
+
+    private AgentClient(LocalCluster cluster, HttpClient.Builder http, String scheme) {
         this.cluster = cluster;
+        this.http = http.connectTimeout(TIMEOUT).build();
+        this.scheme = scheme;
     }
 
     /** A member as reported by {@code GET /cluster}. */
@@ -47,7 +59,7 @@ public final class AgentClient {
 
     public Optional<HttpResponse<String>> get(DemoNode node, String path) throws InterruptedException {
         try {
-            HttpRequest request = HttpRequest.newBuilder(URI.create(node.url(path)))
+            HttpRequest request = HttpRequest.newBuilder(URI.create(scheme + "://" + node.at(node.restPort()) + path))
                     .timeout(TIMEOUT)
                     .build();
             return Optional.of(http.send(request, BodyHandlers.ofString()));

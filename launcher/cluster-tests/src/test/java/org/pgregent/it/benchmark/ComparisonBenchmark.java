@@ -380,6 +380,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
         @Override
         public void close() throws IOException {
             patronis.values().forEach(PatroniAgent::close);
+            harness.allowLostTail("the benchmark kills asynchronous primaries");
             harness.close();
         }
     }

@@ -18,7 +18,9 @@ import org.junit.jupiter.api.Timeout;
  * Injects faults into the cluster of examples/kubernetes on a real Kubernetes node. After each test, it checks that no
  * acknowledged row was lost and that two primaries never accepted writes at the same time.
  */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("kubernetes")
 @Timeout(900)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class KubernetesFaultsIT {

@@ -9,7 +9,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Runs the commands in docs/kubernetes.md, except for the "Upgrade" section, which {@link KubernetesFaultsIT} runs. */
-@Tag("long")
+@Tag("release")
+@Tag("heavy")
+@Tag("kubernetes")
 @Timeout(900)
 class KubernetesPageIT {
 
