@@ -38,7 +38,10 @@ final class PgPromotion {
 
     private static final Duration USUAL_DURATION = Duration.ofSeconds(2);
 
-    /** Terminates all open transactions if a recovery conflict blocks replay, because the culprit is unknown. PostgreSQL 19 calls the wait for a buffer pin BufferCleanup. */
+    /**
+     * Terminates all open transactions if a recovery conflict blocks replay, because the culprit is unknown. PostgreSQL
+     * 19 calls the wait for a buffer pin BufferCleanup.
+     */
     private static final String END_CONFLICTS = """
             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_get_activity(NULL)
              WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()

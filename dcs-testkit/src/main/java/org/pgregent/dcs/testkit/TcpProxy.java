@@ -3,6 +3,7 @@ package org.pgregent.dcs.testkit;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
+import java.net.BindException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
@@ -96,15 +97,31 @@ public final class TcpProxy implements AutoCloseable {
                 // Wait for the thread that accepts connections to exit, because the listening port cannot be bound
                 // again until then.
                 acceptor.join();
+                links.forEach(Link::reset);
+                links.clear();
+                reservation = reserve();
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 throw new IOException("interrupted", e);
             }
-            links.forEach(Link::reset);
-            links.clear();
-            reservation = new Socket();
-            reservation.setReuseAddress(true);
-            reservation.bind(new InetSocketAddress(LOOPBACK, port));
+        }
+    }
+
+    /** A process that another thread is just starting has a copy of the closed listener until it executes its program. */
+    private Socket reserve() throws IOException, InterruptedException {
+        for (int attempt = 1; ; attempt++) {
+            Socket socket = new Socket();
+            try {
+                socket.setReuseAddress(true);
+                socket.bind(new InetSocketAddress(LOOPBACK, port));
+                return socket;
+            } catch (BindException stillListening) {
+                socket.close();
+                if (attempt == 500) {
+                    throw stillListening;
+                }
+                Thread.sleep(20);
+            }
         }
     }
 
