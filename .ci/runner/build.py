@@ -11,6 +11,7 @@ from .catalog import ROOT, Mistake
 
 JAR = os.path.join(ROOT, "launcher/target/pgregent.jar")
 STAMP = os.path.join(ROOT, "target/build.json")
+LONG_AGO = 86400  # Not 0, which javap takes for a missing file.
 
 
 def jdk(program):
@@ -91,6 +92,7 @@ class Build:
         plugin = "{*}build/{*}pluginManagement//{*}plugin[{*}artifactId='maven-compiler-plugin']/{*}configuration/{*}compilerArgs/*"
         options = [option.text for option in xml.parse(os.path.join(ROOT, "pom.xml")).findall(plugin)]
         compiler = [jdk("javac"), "-J-XX:TieredStopAtLevel=1", "--release", "17", "-g", "-encoding", "UTF-8", "-proc:none", *options]
+        compiler.append("-Xlint:-path")  # A module may have no classes, or no test classes.
         if subprocess.run([*compiler, "-cp", class_path(module), "-d", output, *files], cwd=ROOT, check=False).returncode:
             raise Mistake("the compilation failed, see above; no test was run")
         classes = f"{target}/{'classes' if scope == 'main' else 'test-classes'}"
@@ -104,7 +106,7 @@ class Build:
         shutil.copytree(output, classes, dirs_exist_ok=True)
         for name in compiled:
             # Maven then takes these classes for outdated, and compiles everything that depends on them.
-            os.utime(os.path.join(classes, name), (0, 0))
+            os.utime(os.path.join(classes, name), (LONG_AGO, LONG_AGO))
         return True
 
     def _is_bundled(self, module):
