@@ -34,7 +34,7 @@ public final class ServerLog {
     private static final Pattern FAILURE = Pattern.compile("\\b(FATAL|PANIC):  ");
 
     /** A shell command that PostgreSQL quotes when it fails. It may contain a password. */
-    private static final Pattern COMMAND = Pattern.compile("(\\w_command \"|command was: ).*?(\"[^\"]*)?$");
+    private static final Pattern COMMAND = Pattern.compile("(\\w_command \").*?(\"[^\"]*)?$|(command was: ).*");
 
     private final Path file;
     private final Path former;
@@ -107,7 +107,7 @@ public final class ServerLog {
             List<String> lines = new String(log.readNBytes(TAIL_BYTES), StandardCharsets.ISO_8859_1)
                     .lines()
                     .filter(AFTERMATH.asPredicate().negate().and(quoted))
-                    .map(line -> COMMAND.matcher(line).replaceFirst("$1***$2"))
+                    .map(line -> COMMAND.matcher(line).replaceFirst("$1$3***$2"))
                     .toList();
             List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
             return String.join(" | ", last) + " (more in " + latest + ")";

@@ -55,6 +55,14 @@ class ServerLogTest {
     }
 
     @Test
+    void aCommandWithoutQuotesIsMaskedToTheEndOfItsLine(@TempDir Path dataDir) throws Exception {
+        Path file = dataDir.resolve("postmaster.log");
+        Files.writeString(file, "DETAIL:  The failed archive command was: push \"a\" s3cret\n");
+
+        assertThat(new ServerLog(file, dataDir).tail()).contains("command was: *** (more in ");
+    }
+
+    @Test
     void theCollectorsFileOfAnEarlierRunIsNotQuoted(@TempDir Path dataDir) throws Exception {
         Files.writeString(dataDir.resolve("current_logfiles"), "stderr old.log\n");
         Files.setLastModifiedTime(Files.writeString(dataDir.resolve("old.log"), "LOG:  old\n"), FileTime.fromMillis(0));
